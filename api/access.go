@@ -20,7 +20,7 @@ func ReadOnly(h http.Handler) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle(statusRoute.pattern(), h)
 	mux.Handle(watchRoute.pattern(), h)
-	mux.HandleFunc(extraRoute.path, func(w http.ResponseWriter, _ *http.Request) {
+	mux.HandleFunc(errantRoute.path, func(w http.ResponseWriter, _ *http.Request) {
 		reply(w, http.StatusForbidden, &Error{
 			What: "permission denied: only root may read the rows and statements of a database",
 			Hint: "run this command as root; solevip db status shows the positions and the tables",

@@ -124,7 +124,7 @@ func serve(t *testing.T, h http.Handler) (runDir string) {
 
 var whole = api.Status{
 	Node: "db1", Cluster: "orders", Version: "1", Quorum: true, Leader: "arb",
-	Nodes:    []api.Machine{{Name: "db1", Role: "member", Boot: "a/b", BeatAgeMS: 12, FencePathOK: new(bool)}, {Name: "arb", Role: "arbiter", BeatAgeMS: -1}},
+	Nodes:    []api.Machine{{Name: "db1", Role: "member", Boot: "a/b", RenewalAgeMS: 12, FencePathOK: new(bool)}, {Name: "arb", Role: "arbiter", RenewalAgeMS: -1}},
 	Groups:   []api.Group{{Name: "mysql", Protection: "fence", Role: "holder", Holder: "db1", Held: true, Epoch: 7, DeadlineMS: 2400, Reason: "holding", Addresses: []string{"10.0.0.100/24"}, Up: true}},
 	Fences:   []api.Fence{{Target: "db2", By: "db1", Epoch: 7, Method: "ipmi", Outcome: "off", Evidence: "power-off-verified", At: "2026-01-02T03:04:05Z"}},
 	Warnings: []string{"cluster.insecure"},

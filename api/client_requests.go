@@ -9,9 +9,9 @@ func (c *Client) Switchover(ctx context.Context, r SwitchoverRequest) (Switchove
 	return switchoverRoute.ask(ctx, c, r)
 }
 
-// Standby implements [Requests].
-func (c *Client) Standby(ctx context.Context, r StandbyRequest) error {
-	return standbyRoute.run(ctx, c, r)
+// OutOfService implements [Requests].
+func (c *Client) OutOfService(ctx context.Context, r OutOfServiceRequest) error {
+	return outOfServiceRoute.run(ctx, c, r)
 }
 
 // FenceTest implements [Requests].
@@ -74,9 +74,9 @@ func (c *Client) LedgerConfirm(ctx context.Context, r LedgerConfirmRequest) erro
 	return err
 }
 
-// Entrust implements [Requests].
-func (c *Client) Entrust(ctx context.Context, r EntrustRequest) error {
-	return entrustRoute.run(ctx, c, r)
+// AcceptLoss implements [Requests].
+func (c *Client) AcceptLoss(ctx context.Context, r AcceptLossRequest) error {
+	return acceptLossRoute.run(ctx, c, r)
 }
 
 // Rebuild implements [Requests].
@@ -94,9 +94,9 @@ func (c *Client) Detach(ctx context.Context, r DetachRequest) error {
 	return detachRoute.run(ctx, c, r)
 }
 
-// CheckEntrust implements [Requests].
-func (c *Client) CheckEntrust(ctx context.Context, r EntrustRequest) error {
-	return checkEntrustRoute.run(ctx, c, r)
+// CheckAcceptLoss implements [Requests].
+func (c *Client) CheckAcceptLoss(ctx context.Context, r AcceptLossRequest) error {
+	return checkAcceptLossRoute.run(ctx, c, r)
 }
 
 // CheckRebuild implements [Requests].
@@ -104,9 +104,9 @@ func (c *Client) CheckRebuild(ctx context.Context, r RebuildRequest) (RebuildChe
 	return checkRebuildRoute.ask(ctx, c, r)
 }
 
-// Extra implements [Requests].
-func (c *Client) Extra(ctx context.Context, r ExtraRequest) (ExtraAnswer, error) {
-	return extraRoute.ask(ctx, c, r)
+// Errant implements [Requests].
+func (c *Client) Errant(ctx context.Context, r ErrantRequest) (ErrantAnswer, error) {
+	return errantRoute.ask(ctx, c, r)
 }
 
 // Drain implements [Requests].

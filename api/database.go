@@ -9,13 +9,13 @@ import (
 
 // Database is what is known of the data behind a group.
 type Database struct {
-	Writer  string `json:"writer"`            // whose log is the truth; "" when nobody said yet
+	Primary string `json:"writer"`            // whose log is the truth; "" when nobody said yet
 	Since   string `json:"since,omitempty"`   // RFC 3339: when it began to write
-	Partner string `json:"partner,omitempty"` // has every acknowledged write, too; "" when the writer is alone
-	// Entrusted says who decided, and why, that the writer has the data that count.
-	Entrusted string          `json:"entrusted,omitempty"`
-	Nodes     []DatabaseNode  `json:"nodes"`
-	Server    *DatabaseServer `json:"server,omitempty"` // of the node that was asked
+	Standby string `json:"partner,omitempty"` // has every acknowledged write, too; "" when the primary is alone
+	// LossAccepted says who decided, and why, that the primary has the data that count.
+	LossAccepted string          `json:"entrusted,omitempty"`
+	Nodes        []DatabaseNode  `json:"nodes"`
+	Server       *DatabaseServer `json:"server,omitempty"` // of the node that was asked
 	// Synchronous says that the primary, by its last report, is writable and its commits wait for a standby.
 	Synchronous bool `json:"synchronous,omitempty"`
 	// Spare is a replica that can replace the synchronous standby, or is about to.
@@ -31,16 +31,16 @@ type Database struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// DetachedBy is the operator who detached the database. Then solevip leaves all of its servers alone.
 	DetachedBy string `json:"detached_by,omitempty"`
-	// Restored says that Writer is "" because the ledger comes from a backup.
+	// Restored says that Primary is "" because the ledger comes from a backup.
 	Restored bool `json:"restored,omitempty"`
 	// NoFailover says why no node could take over if the writer died now, whatever the partner has:
 	// there would be no quorum, or maintenance is on.
 	NoFailover string `json:"no_failover,omitempty"`
-	// Unread says that Writer is "" because the node has not reached the ledger since it started.
+	// Unread says that Primary is "" because the node has not reached the ledger since it started.
 	Unread bool `json:"unread,omitempty"`
 	// NoWrites is why no server is known to take writes. It is zero while the holder's does.
 	NoWrites Problem `json:"no_writes,omitzero"`
-	// Named says that Entrusted still matters: Writer is not opened yet, or it writes alone in the
+	// Named says that LossAccepted still matters: Writer is not opened yet, or it writes alone in the
 	// first epoch after an operator gave up other data.
 	Named bool `json:"named,omitempty"`
 	// LostByMove says which replication slots a move to the synchronous standby would lose.
@@ -55,40 +55,40 @@ func (g Group) Data() string {
 		return ""
 	case d.Unread:
 		return "this node has not reached the ledger since it started, so the primary is unknown"
-	case d.Writer == "":
+	case d.Primary == "":
 		return "no primary has been chosen yet; on the node that has the data: solevip db init " + g.Name
 	case d.DetachedBy != "":
 		return g.detached()
-	case d.node(d.Writer).Outdated:
-		return fmt.Sprintf("nobody writes; %s. Restore the newest data, or finish any recovery and run: solevip db accept-loss %s --to NODE --reason TEXT", d.node(d.Writer).Why, g.Name)
+	case d.node(d.Primary).Outdated:
+		return fmt.Sprintf("nobody writes; %s. Restore the newest data, or finish any recovery and run: solevip db accept-loss %s --to NODE --reason TEXT", d.node(d.Primary).Why, g.Name)
 	case !g.Held && g.Verdict.State == StateUnknown && g.Verdict.Cause.Code == problem.NoQuorum:
-		return fmt.Sprintf("%s wrote last, as far as this node knows without a quorum", d.Writer)
-	case !g.Held && !g.UpInPart() || g.Holder != d.Writer:
-		return fmt.Sprintf("nobody writes; %s wrote last", d.Writer)
-	case g.Failsafe && d.node(d.Writer).Unknown:
-		return fmt.Sprintf("%s is the primary; without the ledger, only %[1]s can report on its server", d.Writer)
+		return fmt.Sprintf("%s wrote last, as far as this node knows without a quorum", d.Primary)
+	case !g.Held && !g.UpInPart() || g.Holder != d.Primary:
+		return fmt.Sprintf("nobody writes; %s wrote last", d.Primary)
+	case g.Failsafe && d.node(d.Primary).Unknown:
+		return fmt.Sprintf("%s is the primary; without the ledger, only %[1]s can report on its server", d.Primary)
 	case d.NoWrites.Code == problem.LoginsRefused || d.NoWrites.Code == problem.ServerNotFound:
-		return d.Writer + " is the primary; solevip can't log in to check whether it accepts writes"
-	case d.NoWrites.Code == problem.DatabaseUnreported || d.node(d.Writer).Unknown:
-		return d.Writer + " wrote last, and there is no fresh report from it"
-	case slices.ContainsFunc(d.Nodes, func(n DatabaseNode) bool { return n.Node == d.Writer && !n.Up }):
-		return fmt.Sprintf("nobody writes; %s wrote last, and its server is down", d.Writer)
+		return d.Primary + " is the primary; solevip can't log in to check whether it accepts writes"
+	case d.NoWrites.Code == problem.DatabaseUnreported || d.node(d.Primary).Unknown:
+		return d.Primary + " wrote last, and there is no fresh report from it"
+	case slices.ContainsFunc(d.Nodes, func(n DatabaseNode) bool { return n.Node == d.Primary && !n.Up }):
+		return fmt.Sprintf("nobody writes; %s wrote last, and its server is down", d.Primary)
 	case !d.NoWrites.IsZero():
 		return "nobody writes; " + d.NoWrites.What
-	case d.Partner == "":
-		return d.Writer + " writes, alone: no other node has all of its writes"
-	case d.node(d.Partner).Off || d.node(d.Partner).Unknown:
-		return fmt.Sprintf("%s writes; there is no fresh report from %s, so it can't take over now", d.Writer, d.Partner)
-	case !g.Paired() && (!d.node(d.Partner).Up || d.node(d.Partner).Why == ""):
-		return fmt.Sprintf("%s writes; the server of %s is down or has restarted, so it can't take over now", d.Writer, d.Partner)
-	case !g.Paired() && d.node(d.Partner).Complete:
-		return fmt.Sprintf("%s writes; %s has every acknowledged write, but can't take over now: %s", d.Writer, d.Partner, d.node(d.Partner).Why)
-	case !g.Paired():
-		return fmt.Sprintf("%s writes; %s can't take over now: %s", d.Writer, d.Partner, d.node(d.Partner).Why)
+	case d.Standby == "":
+		return d.Primary + " writes, alone: no other node has all of its writes"
+	case d.node(d.Standby).Off || d.node(d.Standby).Unknown:
+		return fmt.Sprintf("%s writes; there is no fresh report from %s, so it can't take over now", d.Primary, d.Standby)
+	case !g.HasStandby() && (!d.node(d.Standby).Up || d.node(d.Standby).Why == ""):
+		return fmt.Sprintf("%s writes; the server of %s is down or has restarted, so it can't take over now", d.Primary, d.Standby)
+	case !g.HasStandby() && d.node(d.Standby).Complete:
+		return fmt.Sprintf("%s writes; %s has every acknowledged write, but can't take over now: %s", d.Primary, d.Standby, d.node(d.Standby).Why)
+	case !g.HasStandby():
+		return fmt.Sprintf("%s writes; %s can't take over now: %s", d.Primary, d.Standby, d.node(d.Standby).Why)
 	case d.NoFailover != "":
-		return fmt.Sprintf("%s writes; %s has every acknowledged write, but no failover is possible now: %s", d.Writer, d.Partner, d.NoFailover)
+		return fmt.Sprintf("%s writes; %s has every acknowledged write, but no failover is possible now: %s", d.Primary, d.Standby, d.NoFailover)
 	}
-	return fmt.Sprintf("%s writes; %s has every acknowledged write, and may take over", d.Writer, d.Partner)
+	return fmt.Sprintf("%s writes; %s has every acknowledged write, and may take over", d.Primary, d.Standby)
 }
 
 // node is a member's server; zero for another name.
@@ -99,11 +99,11 @@ func (d *Database) node(name string) DatabaseNode {
 	return DatabaseNode{}
 }
 
-// Paired reports whether the group's database has a writer, and a partner that may take over.
-func (g Group) Paired() bool {
+// HasStandby reports whether the group's database has a primary, and a standby that may take over.
+func (g Group) HasStandby() bool {
 	d := g.Database
-	return d != nil && (g.Held || g.UpInPart()) && d.NoWrites.IsZero() && d.Partner != "" && !slices.ContainsFunc(d.Nodes, func(n DatabaseNode) bool {
-		return n.Node == d.Writer && !n.Up || n.Node == d.Partner && !n.MayTakeOver
+	return d != nil && (g.Held || g.UpInPart()) && d.NoWrites.IsZero() && d.Standby != "" && !slices.ContainsFunc(d.Nodes, func(n DatabaseNode) bool {
+		return n.Node == d.Primary && !n.Up || n.Node == d.Standby && !n.MayTakeOver
 	})
 }
 
@@ -152,7 +152,7 @@ type DatabaseServer struct {
 	LagMS    int64             `json:"lag_ms"`  // behind the writer; negative when unknown
 	Doing    string            `json:"doing,omitempty"`
 	Failed   string            `json:"failed,omitempty"`
-	Extra    string            `json:"extra,omitempty"` // what it has and the writer lacks; [Client.Extra] has the rows
+	Errant   string            `json:"extra,omitempty"` // what it has and the primary lacks; [Client.Errant] has the rows
 	Problems []DatabaseProblem `json:"problems,omitempty"`
 	// AnswersHeld says that clients of the group's addresses get no answers, because commits wait
 	// for a silent partner.
@@ -191,8 +191,8 @@ type DatabaseProblem struct {
 // RebuildRequest asks for a new copy of a group's data.
 type RebuildRequest struct {
 	Group string `json:"group"`
-	// FromWriter asks for a copy from the writer although the file names a rebuild_command.
-	FromWriter bool `json:"from_writer,omitempty"`
+	// FromPrimary asks for a copy from the primary although the file names a rebuild_command.
+	FromPrimary bool `json:"from_writer,omitempty"`
 }
 
 // RebuildAnswer says whose data they are.
@@ -202,9 +202,9 @@ type RebuildAnswer struct {
 	Backup bool `json:"backup,omitempty"`
 }
 
-// EntrustRequest is an operator's word that a node has the data that count: the first time, or when the only complete copy is
+// AcceptLossRequest is an operator's word that a node has the data that count: the first time, or when the only complete copy is
 // lost. Without a node, the database of the group is forgotten.
-type EntrustRequest struct {
+type AcceptLossRequest struct {
 	Group    string `json:"group"`
 	To       string `json:"to,omitempty"`
 	Operator string `json:"operator"`

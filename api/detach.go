@@ -9,8 +9,8 @@ import (
 type DetachRequest struct {
 	Group    string `json:"group"`
 	Operator string `json:"operator"`
-	// Writer is the node that the operator was shown as the writer. If it is another by now, the request is refused.
-	Writer string `json:"writer,omitempty"`
+	// Primary is the node that the operator was shown as the primary. If it is another by now, the request is refused.
+	Primary string `json:"writer,omitempty"`
 	// Undo says that the server is set up for solevip again.
 	Undo bool `json:"undo,omitempty"`
 	// Forget erases a detached database from the ledger: then every member may take the group.
@@ -23,7 +23,7 @@ type DetachRequest struct {
 func (g Group) detached() string {
 	return fmt.Sprintf("detached by %s: only %s may hold the group; run solevip db detach %s on every member; "+
 		"then, unless this is a major upgrade, remove database: from every node's configuration, and run solevip reload",
-		g.Database.DetachedBy, g.Database.Writer, g.Name)
+		g.Database.DetachedBy, g.Database.Primary, g.Name)
 }
 
 // IsDetached reports whether db detach ran on a node, and db init did not since.

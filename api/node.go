@@ -20,8 +20,8 @@ type Requests interface {
 	// Switchover moves a group, and waits until a node has it up again. It is an error if that node
 	// is not the target.
 	Switchover(ctx context.Context, r SwitchoverRequest) (SwitchoverAnswer, error)
-	// Standby takes a node out of service, or back into it.
-	Standby(ctx context.Context, r StandbyRequest) error
+	// OutOfService takes a node out of service, or back into it.
+	OutOfService(ctx context.Context, r OutOfServiceRequest) error
 	// Drain takes a step of the node's drain.
 	Drain(ctx context.Context, r DrainRequest) (DrainAnswer, error)
 
@@ -51,10 +51,10 @@ type Requests interface {
 	// LedgerConfirm takes an operator's word that a ledger which went back may be acted on.
 	LedgerConfirm(ctx context.Context, r LedgerConfirmRequest) error
 
-	// Entrust records an operator's word that a node has the data that count.
-	Entrust(ctx context.Context, r EntrustRequest) error
-	// CheckEntrust changes nothing, and returns the error with which Entrust would be refused.
-	CheckEntrust(ctx context.Context, r EntrustRequest) error
+	// AcceptLoss records an operator's word that a node has the data that count.
+	AcceptLoss(ctx context.Context, r AcceptLossRequest) error
+	// CheckAcceptLoss changes nothing, and returns the error with which AcceptLoss would be refused.
+	CheckAcceptLoss(ctx context.Context, r AcceptLossRequest) error
 	// Rebuild replaces the node's copy of a group's data by one of the primary's.
 	Rebuild(ctx context.Context, r RebuildRequest) (RebuildAnswer, error)
 	// CheckRebuild changes nothing, and returns the error with which Rebuild would be refused
@@ -65,7 +65,7 @@ type Requests interface {
 	// Detach has the ledger agree, and returns when the node leaves its server alone. It doesn't
 	// change the server.
 	Detach(ctx context.Context, r DetachRequest) error
-	// Extra shows the rows and statements that the status leaves out. Only the control socket
+	// Errant shows the rows and statements that the status leaves out. Only the control socket
 	// passes that request on: see [ReadOnly].
-	Extra(ctx context.Context, r ExtraRequest) (ExtraAnswer, error)
+	Errant(ctx context.Context, r ErrantRequest) (ErrantAnswer, error)
 }

@@ -14,16 +14,16 @@ import (
 // reloaded is a daemon whose processes begin as a test says, one status each; the last one stays.
 type reloaded struct {
 	node
-	mu    sync.Mutex
-	lives []api.Configuration
+	mu   sync.Mutex
+	runs []api.Configuration
 }
 
 func (r *reloaded) Status(context.Context) (api.Status, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	s := api.Status{Configuration: r.lives[0]}
-	if len(r.lives) > 1 {
-		r.lives = r.lives[1:]
+	s := api.Status{Configuration: r.runs[0]}
+	if len(r.runs) > 1 {
+		r.runs = r.runs[1:]
 	}
 	return s, nil
 }
@@ -33,7 +33,7 @@ func TestReloadIsOverWhenTheNewFileIsInForce(t *testing.T) {
 	works, back := second, third
 	works.InForce, back.Refused = true, []string{"no such address"}
 	for name, tt := range map[string]struct {
-		lives  []api.Configuration
+		runs   []api.Configuration
 		answer error
 		since  string
 		refuse int
@@ -43,7 +43,7 @@ func TestReloadIsOverWhenTheNewFileIsInForce(t *testing.T) {
 		"it did not work, and is back": {[]api.Configuration{first, second, back}, nil, "3", 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n := &reloaded{lives: tt.lives}
+			n := &reloaded{runs: tt.runs}
 			n.reloads = func() (api.Configuration, error) {
 				if tt.answer != nil {
 					panic(tt.answer)
@@ -59,7 +59,7 @@ func TestReloadIsOverWhenTheNewFileIsInForce(t *testing.T) {
 }
 
 func TestReloadThatDoesNotBegin(t *testing.T) {
-	n := &reloaded{lives: []api.Configuration{{Since: "1", InForce: true}}}
+	n := &reloaded{runs: []api.Configuration{{Since: "1", InForce: true}}}
 	c := api.NewClient(serve(t, api.Handler(n)))
 	n.reloads = func() (api.Configuration, error) { return api.Configuration{Refused: []string{"one", "two"}}, nil }
 	if now, err := c.Reload(t.Context()); err != nil || len(now.Refused) != 2 {
@@ -73,7 +73,7 @@ func TestReloadThatDoesNotBegin(t *testing.T) {
 
 // TestWatchGoesOnAfterAReload: the stream ends with the process, and goes on with the next.
 func TestWatchGoesOnAfterAReload(t *testing.T) {
-	n := &reloaded{lives: []api.Configuration{{Since: "2", InForce: true}}}
+	n := &reloaded{runs: []api.Configuration{{Since: "2", InForce: true}}}
 	n.stream = []api.Status{{Configuration: api.Configuration{Since: "1"}}}
 	n.ends = make(chan struct{})
 	close(n.ends)

@@ -13,11 +13,11 @@ const (
 // RoleOf is "" for a detached member, and before a primary is chosen.
 func (d *Database) RoleOf(n DatabaseNode) DatabaseRole {
 	switch {
-	case d.Writer == "" || n.Detached:
+	case d.Primary == "" || n.Detached:
 		return ""
-	case n.Node == d.Writer:
+	case n.Node == d.Primary:
 		return RolePrimary
-	case n.Node == d.Partner:
+	case n.Node == d.Standby:
 		return RoleSyncStandby
 	}
 	return RoleReplica

@@ -15,9 +15,9 @@ var (
 	watchRoute  = add[noBody, Status](http.MethodGet, "/v1/watch", serveWatch)
 	reloadRoute = add[struct{}, Configuration](http.MethodPost, ReloadPath, serveReload)
 
-	switchoverRoute = post("/v1/switchover", Node.Switchover)
-	standbyRoute    = postCommand("/v1/standby", Node.Standby)
-	drainRoute      = post("/v1/drain", Node.Drain)
+	switchoverRoute   = post("/v1/switchover", Node.Switchover)
+	outOfServiceRoute = postCommand("/v1/standby", Node.OutOfService)
+	drainRoute        = post("/v1/drain", Node.Drain)
 
 	fenceTestRoute    = post("/v1/fence/test", Node.FenceTest)
 	fenceOffRoute     = post("/v1/fence/off", Node.FenceOff)
@@ -32,13 +32,13 @@ var (
 	ledgerGCRoute      = add[noBody, LedgerGCAnswer](http.MethodPost, "/v1/ledger/gc", serveLedgerGC)
 	ledgerConfirmRoute = postCommand("/v1/ledger/confirm", Node.LedgerConfirm)
 
-	entrustRoute      = postCommand("/v1/database/entrust", Node.Entrust)
-	checkEntrustRoute = postCommand("/v1/database/check-entrust", Node.CheckEntrust)
-	rebuildRoute      = post("/v1/database/rebuild", Node.Rebuild)
-	checkRebuildRoute = post("/v1/database/check-rebuild", Node.CheckRebuild)
-	vouchRoute        = postCommand("/v1/database/vouch", Node.Vouch)
-	detachRoute       = postCommand("/v1/database/detach", Node.Detach)
-	extraRoute        = post("/v1/database/extra", Node.Extra)
+	acceptLossRoute      = postCommand("/v1/database/entrust", Node.AcceptLoss)
+	checkAcceptLossRoute = postCommand("/v1/database/check-entrust", Node.CheckAcceptLoss)
+	rebuildRoute         = post("/v1/database/rebuild", Node.Rebuild)
+	checkRebuildRoute    = post("/v1/database/check-rebuild", Node.CheckRebuild)
+	vouchRoute           = postCommand("/v1/database/vouch", Node.Vouch)
+	detachRoute          = postCommand("/v1/database/detach", Node.Detach)
+	errantRoute          = post("/v1/database/extra", Node.Errant)
 )
 
 // route is a row of the table, with the types that travel on it as JSON.

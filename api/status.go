@@ -90,10 +90,10 @@ type Machine struct {
 	Self bool   `json:"self,omitempty"` // it is the node that was asked
 	Role string `json:"role"`           // member, arbiter
 	Boot string `json:"boot"`
-	// BeatAgeMS is how long ago this node saw its beat change; -1 when it never beat.
-	BeatAgeMS int64 `json:"beat_age_ms"`
-	Silent    bool  `json:"silent,omitempty"` // it beat, and has not done so for longer than a lease lasts
-	Fenced    bool  `json:"fenced"`           // this boot was proved or attested dead
+	// RenewalAgeMS is how long ago this node saw its beat change; -1 when it never beat.
+	RenewalAgeMS int64 `json:"beat_age_ms"`
+	Silent       bool  `json:"silent,omitempty"` // it beat, and has not done so for longer than a lease lasts
+	Fenced       bool  `json:"fenced"`           // this boot was proved or attested dead
 	// PoweredOn says that it is Fenced, and that its machine has power again. It has not rejoined yet.
 	PoweredOn bool `json:"powered_on,omitempty"`
 	// PowerOwed says that solevip has cut its power, and is going to switch it on again.
@@ -106,8 +106,8 @@ type Machine struct {
 	FailsafePossible bool `json:"failsafe_possible,omitempty"`
 	// Returned says that it registered a new boot, and that a group still waits for a former one.
 	Returned bool `json:"returned,omitempty"`
-	// Standby says who took it out of service, and why; "" when nobody did.
-	Standby string `json:"standby,omitempty"`
+	// OutOfService says who took it out of service, and why; "" when nobody did.
+	OutOfService string `json:"standby,omitempty"`
 	// Drain says that it waits for the drain lock, or what it does with it.
 	Drain DrainState `json:"drain,omitempty"`
 	// FencePathOK says whether the last check of a level of its fence devices succeeded; null when
@@ -120,11 +120,11 @@ type Machine struct {
 	// Watchdog is what the ledger knows of its hardware watchdog; null when it has none, or another
 	// node's is not armed.
 	Watchdog *Watchdog `json:"watchdog,omitempty"`
-	// Findings are what another node reports of itself, and Unfit is why it can't take groups, by
+	// Findings are what another node reports of itself, and Ineligible is why it can't take groups, by
 	// group. Both are left out while it is silent or fenced, and so are a former boot's.
-	Findings *Findings         `json:"findings,omitempty"`
-	Unfit    map[string]string `json:"unfit,omitempty"`
-	// Managers has the groups of Unfit for which the node's server is a healthy replica, each with
+	Findings   *Findings         `json:"findings,omitempty"`
+	Ineligible map[string]string `json:"unfit,omitempty"`
+	// Managers has the groups of Ineligible for which the node's server is a healthy replica, each with
 	// the program that could promote it, such as Patroni.
 	Managers map[string]string `json:"managers,omitempty"`
 }
@@ -148,11 +148,11 @@ type Served struct {
 
 // ServedNode is a node of such a cluster.
 type ServedNode struct {
-	Name      string   `json:"name"`
-	Boot      string   `json:"boot"`
-	BeatAgeMS int64    `json:"beat_age_ms"` // since this node saw its beat change; -1 when it didn't since it started
-	Fenced    bool     `json:"fenced"`
-	Holds     []string `json:"holds"` // groups
+	Name         string   `json:"name"`
+	Boot         string   `json:"boot"`
+	RenewalAgeMS int64    `json:"beat_age_ms"` // since this node saw its beat change; -1 when it didn't since it started
+	Fenced       bool     `json:"fenced"`
+	Holds        []string `json:"holds"` // groups
 }
 
 // Group is one group of addresses as this node sees it.
@@ -200,7 +200,7 @@ type Group struct {
 	// Blocked says why nobody may take the group: its suspect could not be proved harmless.
 	Blocked string `json:"blocked,omitempty"`
 	// Contested lists the machines outside of the cluster that have an address of the group, too.
-	Contested []Stranger `json:"contested,omitempty"`
+	Contested []AddressConflict `json:"contested,omitempty"`
 	// Unreachable says why clients can't reach addresses that are up on this node.
 	Unreachable []string `json:"unreachable,omitempty"`
 	// Rivals describes the routers of other clusters that use a VRID of the group.

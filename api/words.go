@@ -24,23 +24,23 @@ func (n Machine) registration() string {
 		return "running, but declared dead"
 	case n.Failsafe:
 		return "in failsafe mode"
-	case n.Self && (n.Silent || n.BeatAgeMS < 0):
+	case n.Self && (n.Silent || n.RenewalAgeMS < 0):
 		return "running, but not in contact with the cluster"
 	case n.PoweredOn:
 		return "fenced, powered on again"
 	case n.Fenced:
 		return "fenced, off"
-	case n.Silent && n.Standby != "":
+	case n.Silent && n.OutOfService != "":
 		return "not responding, out of service"
 	case n.Silent && n.Drain != "" && n.Drain != DrainWaiting:
 		return "not responding, has the drain lock"
 	case n.Silent:
 		return "not responding"
-	case n.Standby != "":
+	case n.OutOfService != "":
 		return "taken out of service by an operator"
 	case n.Barred:
 		return "waiting to be unfenced"
-	case n.BeatAgeMS < 0:
+	case n.RenewalAgeMS < 0:
 		return "never seen"
 	case n.Drain == DrainWaiting:
 		return "online, waiting for the drain lock"

@@ -8,7 +8,7 @@ func TestANodesStateSaysOnlyWhatIsCurrent(t *testing.T) {
 		"online, watchdog of 2s armed":                 {Watchdog: armed},
 		"not responding":                               {Silent: true, Watchdog: armed},
 		"fenced, off":                                  {Fenced: true, Watchdog: armed},
-		"not responding, out of service":               {Silent: true, Standby: "ann"},
+		"not responding, out of service":               {Silent: true, OutOfService: "ann"},
 		"running, but not in contact with the cluster": {Self: true, Silent: true},
 		"running, but declared dead":                   {Self: true, Fenced: true},
 	} {

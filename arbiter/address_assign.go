@@ -36,8 +36,8 @@ func (c Assign) apply(r Record) (Record, error) {
 	if err := checkSet(c.Addresses); err != nil {
 		return r, err
 	}
-	if beat := r.Nodes[c.Boot.Node].Beat; beat != c.Seen {
-		return r, refuse(Stale, "%v has renewed its lease in the meantime (renewal %d, now %d)", c.Boot, c.Seen, beat)
+	if renewals := r.Nodes[c.Boot.Node].Renewals; renewals != c.Seen {
+		return r, refuse(Stale, "%v has renewed its lease in the meantime (renewal %d, now %d)", c.Boot, c.Seen, renewals)
 	}
 	if !g.Suspect.IsZero() && !includes(c.Addresses, g.Addresses) {
 		return r, refuse(Unacceptable, "%v may still have %s up", g.Suspect, g.Addresses)

@@ -33,30 +33,30 @@ func anyCommand(t *rapid.T, r Record) Command {
 	}
 	epoch := off("epoch", g.Epoch)
 	sight := See(r, group)
-	sight.Beat = off("sight", sight.Beat)
+	sight.Renewals = off("sight", sight.Renewals)
 	at := rapid.Int64Range(1, 9).Draw(t, "at")
 	switch text("kind", "register", "beat", "take", "take", "release", "clear", "clear", "intent", "intent", "report", "attest", "move", "arm", "arm") {
 	case "register":
 		b.Kernel = text("new kernel", "k1", "k2", "k3", "k4", "k5")
-		return Register{Boot: b, Seen: off("seen", r.Nodes[b.Node].Beat), At: at}
+		return Register{Boot: b, Seen: off("seen", r.Nodes[b.Node].Renewals), At: at}
 	case "beat":
-		return Beat{Boot: b}
+		return Renew{Boot: b}
 	case "take":
 		return Take{Group: group, Boot: b, Protection: Protection(text("protection", "fence", "lease", "vrrp")), Accept: Accept(text("accept", "", "new-boot,power-off-verified,released", "new-boot,power-off-verified,released,watchdog-assumed", "released")), Seen: sight, At: at}
 	case "release":
 		return Release{Group: group, Boot: b, Epoch: epoch, Dirty: rapid.Bool().Draw(t, "dirty"), At: at}
 	case "clear":
 		evidence := Evidence(text("evidence", string(PowerOffVerified), string(WatchdogAssumed), string(Expired), string(Released), string(NewBoot)))
-		return Clear{Group: group, Boot: b, Epoch: epoch, Suspect: suspect, Evidence: evidence, Seen: off("seen", r.Nodes[suspect.Node].Beat), At: at}
+		return Clear{Group: group, Boot: b, Epoch: epoch, Suspect: suspect, Evidence: evidence, Seen: off("seen", r.Nodes[suspect.Node].Renewals), At: at}
 	case "arm":
 		dogs := []Watchdog{{Device: "iTCO", TimeoutMS: 1000, Hard: true}, {Device: "softdog", TimeoutMS: 1000}, {}}
-		return Arm{Boot: b, Seen: off("seen", r.Nodes[b.Node].Beat), Watchdog: rapid.SampledFrom(dogs).Draw(t, "watchdog")}
+		return Arm{Boot: b, Seen: off("seen", r.Nodes[b.Node].Renewals), Watchdog: rapid.SampledFrom(dogs).Draw(t, "watchdog")}
 	case "intent":
 		return Intent{Group: group, Boot: b, Epoch: epoch, Suspect: suspect}
 	case "report":
 		return Report{Boot: b, Target: suspect, Group: group, Epoch: epoch, Outcome: text("outcome", "not-off", "unknown", "off")}
 	case "attest":
-		return Attest{Node: text("asked", "a", "b", "c"), Target: suspect, Seen: off("seen", r.Nodes[suspect.Node].Beat), Operator: "ann", Reason: text("reason", "unplugged", ""), At: at}
+		return Attest{Node: text("asked", "a", "b", "c"), Target: suspect, Seen: off("seen", r.Nodes[suspect.Node].Renewals), Operator: "ann", Reason: text("reason", "unplugged", ""), At: at}
 	}
 	return Move{Node: b.Node, Group: group, Epoch: epoch, To: text("to", "a", "b", "c", "")}
 }
@@ -99,7 +99,7 @@ func TestApplyKeepsItsPromises(t *testing.T) {
 // promises says which invariant of the ledger a step broke, or "".
 func promises(r, next Record, cmd Command) string {
 	for name, n := range r.Nodes {
-		if next.Nodes[name].Beat < n.Beat {
+		if next.Nodes[name].Renewals < n.Renewals {
 			return "the beat of " + name + " went back"
 		}
 		if m := next.Nodes[name]; n.Fenced && !m.Fenced && m.Boot.Kernel == n.Boot.Kernel {
@@ -239,7 +239,7 @@ func TestARegistrationSaysWhatItsFileSays(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err = Apply(r, Beat{Boot: b})
+	r, err = Apply(r, Renew{Boot: b})
 	if err != nil || r.Nodes["a"].Shared != "detail all\nledger.ttl 3s\n" {
 		t.Errorf("after a beat: %+v, %v", r.Nodes["a"], err)
 	}

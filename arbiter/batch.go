@@ -27,8 +27,8 @@ func (b *Batch) Record() Record {
 	return b.record
 }
 
-// Beat is the [Node.Beat] of a node after the commands so far.
-func (b *Batch) Beat(node string) uint64 { return b.record.Nodes[node].Beat }
+// Renewals is the [Node.Renewals] of a node after the commands so far.
+func (b *Batch) Renewals(node string) uint64 { return b.record.Nodes[node].Renewals }
 
 // Version is the version in force after the commands so far.
 func (b *Batch) Version() int { return b.record.Version }

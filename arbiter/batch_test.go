@@ -14,7 +14,7 @@ import (
 // and the same refusals. It must also leave every record alone that it was given or has returned.
 func TestABatchIsItsCommandsOneByOne(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		r, lives := Record{}, 0
+		r, runIDs := Record{}, 0
 		draw := func() Command { return anyCommand(t, r) }
 		for _, n := range []string{"a", "b", "c"} {
 			r, _ = Apply(r, Register{Boot: Boot{Node: n, Kernel: "k", Incarnation: "i"}})
@@ -23,7 +23,7 @@ func TestABatchIsItsCommandsOneByOne(t *testing.T) {
 			if rapid.Bool().Draw(t, "one was taken without") {
 				r, _ = Apply(r, Take{Group: "g", Boot: r.Nodes["a"].Boot, Protection: ProtectFence})
 			}
-			r.Version, draw = withAddresses, func() Command { return randomCommand(t, r, &lives) }
+			r.Version, draw = withAddresses, func() Command { return randomCommand(t, r, &runIDs) }
 		}
 		batch := NewBatch(r)
 		for range 8 {
@@ -119,7 +119,7 @@ func TestABatchLooksAtFewOfTheGroupsWithoutAddresses(t *testing.T) {
 			name, address := fmt.Sprint(upTo(30)), fmt.Sprint("10.0.0.", upTo(30))
 			c := []Command{
 				Take{Group: name, Boot: a, Protection: ProtectLease, Addresses: address, Seen: See(r, name)},
-				Assign{Group: name, Boot: a, Epoch: r.Groups[name].Epoch, Seen: r.Nodes["a"].Beat, Addresses: address},
+				Assign{Group: name, Boot: a, Epoch: r.Groups[name].Epoch, Seen: r.Nodes["a"].Renewals, Addresses: address},
 				Release{Group: name, Boot: a, Epoch: r.Groups[name].Epoch},
 			}[upTo(2)]
 			if names := batch.concerned(c); names == nil || len(names) > 8 && len(names) > 8+len(batch.index.byIP[address]) {

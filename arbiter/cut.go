@@ -12,11 +12,11 @@ func cutCommand(kind string, body []byte) (cmd Command) {
 	c.want("{")
 	switch kind {
 	case "beat":
-		cmd = Beat{Boot: c.boot("boot"), Seen: c.number("seen"), Down: c.text("down"), Unfit: c.text("unfit"), Servers: c.text("servers")}
+		cmd = Renew{Boot: c.boot("boot"), Seen: c.number("seen"), Down: c.text("down"), Ineligible: c.text("unfit"), Servers: c.text("servers")}
 	case "take":
 		cmd = Take{
 			Group: c.text("group"), Boot: c.boot("boot"), Protection: Protection(c.text("protection")), Accept: Accept(c.text("accept")),
-			Addresses: c.text("addresses"), From: c.text("from"), Life: c.text("life"), Seen: c.sight("seen"), At: int64(c.number("at")),
+			Addresses: c.text("addresses"), From: c.text("from"), RunID: c.text("life"), Seen: c.sight("seen"), At: int64(c.number("at")),
 		}
 	case "clear":
 		cmd = Clear{
@@ -102,7 +102,7 @@ func (c *cutter) boot(name string) (b Boot) {
 func (c *cutter) sight(name string) (s Sight) {
 	if c.field(name) {
 		c.want("{")
-		s = Sight{Epoch: c.number("epoch"), Holder: c.boot("holder"), Suspect: c.boot("suspect"), Beat: c.number("beat")}
+		s = Sight{Epoch: c.number("epoch"), Holder: c.boot("holder"), Suspect: c.boot("suspect"), Renewals: c.number("beat")}
 		c.want("}")
 	}
 	return s

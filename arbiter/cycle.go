@@ -42,7 +42,7 @@ func (r Record) OpenCycle(node string) (Fence, bool) {
 func (r Record) cycleAfter(b Boot) PowerCycle {
 	n := r.Nodes[b.Node]
 	if f, open := r.OpenCycle(b.Node); open && f.Target == n.Boot && b.Kernel != n.Boot.Kernel {
-		n.Cycle.Last = n.Beat
+		n.Cycle.Last = n.Renewals
 	}
 	return n.Cycle
 }
@@ -54,7 +54,7 @@ func (r Record) Stranded(g Group) bool {
 		return false
 	}
 	back := r.Nodes[g.Suspect.Node].Boot
-	waitsForPrimary := g.Holder.IsZero() && !g.Suspect.IsZero() && g.Suspect.Node == g.Data.Writer
+	waitsForPrimary := g.Holder.IsZero() && !g.Suspect.IsZero() && g.Suspect.Node == g.Data.Primary
 	return waitsForPrimary && back.Kernel != g.Suspect.Kernel && r.Current(back)
 }
 
@@ -155,7 +155,7 @@ func (c Witness) apply(r Record) (Record, error) {
 	open, is := r.OpenCycle(node)
 	cut := is && open.By == c.Boot && open.Target == c.Target
 	if cut && n.Boot.Kernel != c.Target.Kernel { // later boots have taken nothing, so no group names them
-		n.Boot, n.Beat = c.Target, n.Cycle.Last
+		n.Boot, n.Renewals = c.Target, n.Cycle.Last
 	}
 	ended := func(b Boot) bool { return b.Node == node }
 	involved := slices.ContainsFunc(slices.Collect(maps.Values(r.Groups)), func(g Group) bool {
@@ -166,10 +166,10 @@ func (c Witness) apply(r Record) (Record, error) {
 		return r, refuse(Unacceptable, "%s can't confirm that it is powered off itself", node)
 	case c.Target.IsZero() || n.Boot != c.Target:
 		return r, refuse(Stale, "%v is not the newest boot of %s (%v is)", c.Target, node, n.Boot)
-	case n.Beat != c.Seen:
+	case n.Renewals != c.Seen:
 		return r, refuse(
 			Stale, "%v is still running: it has just renewed its lease (renewal %d, now %d)", c.Target, c.Seen,
-			n.Beat,
+			n.Renewals,
 		)
 	case !involved:
 		return r, refuse(Stale, "no group is waiting for %s to be fenced", node)
@@ -231,7 +231,7 @@ func (c Cycle) allowed(r Record) error {
 		return refuse(Unacceptable, "%v holds a group, or may have one up", c.Target)
 	case r.Maintenance.On:
 		return refuse(Unacceptable, "fencing is paused for maintenance")
-	case r.Nodes[node].Standby != "":
+	case r.Nodes[node].OutOfService != "":
 		return refuse(Unacceptable, "%s is out of service", node)
 	case r.RunsOrdinary(node):
 		return refuse(Unacceptable, "%s has a detached database server, which may have clients", node)

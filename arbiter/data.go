@@ -11,26 +11,26 @@ import (
 // Behind a group may be a database. Then it matters who has every write that a client was told is
 // committed: two machines that both work need not have the same data. The ledger knows that, because
 // each order of two steps is kept to. To add a partner, the writer's server waits for it first, and then
-// the ledger says so ([Pair]). To go on alone, the ledger says so first ([Alone]), and then the server
+// the ledger says so ([AddStandby]). To go on alone, the ledger says so first ([DropStandby]), and then the server
 // stops waiting. So whoever the ledger names is complete, whatever fails in between.
 
 // Data is who has every acknowledged write of the database behind a group. The zero value is a group
 // without a database, or one of which nobody said yet who has the data.
 type Data struct {
-	// Writer is the node whose log is the truth; "" while nobody said which.
-	Writer string `json:"writer,omitempty"`
-	// Epoch is the one in which Writer began to write, newest first; 0 while it didn't yet.
+	// Primary is the node whose log is the truth; "" while nobody said which.
+	Primary string `json:"writer,omitempty"`
+	// Epoch is the one in which Primary began to write, newest first; 0 while it didn't yet.
 	Epoch uint64 `json:"epoch,omitempty"`
-	// Partner has everything that was acknowledged, as long as its server lives Life; "" while the
-	// writer is alone.
-	Partner string `json:"partner,omitempty"`
-	Life    string `json:"life,omitempty"`
-	// Position is where Writer's log went on from Former's, in the words of the server: for people, and for
+	// Standby has everything that was acknowledged, as long as its server lives RunID; "" while the
+	// primary is alone.
+	Standby string `json:"partner,omitempty"`
+	RunID   string `json:"life,omitempty"`
+	// Position is where Primary's log went on from Former's, in the words of the server: for people, and for
 	// Former when it comes back.
 	Position string `json:"position,omitempty"`
 	// Former is the writer before, until it is complete again.
 	Former string `json:"former,omitempty"`
-	// Clean says that Writer took over as Former's partner: what Former has beyond Position was never
+	// Clean says that Primary took over as Former's partner: what Former has beyond Position was never
 	// acknowledged.
 	Clean bool `json:"clean,omitempty"`
 	// Earlier and EarlierPosition keep a clean Former and its Position through further failovers, until
@@ -39,15 +39,15 @@ type Data struct {
 	EarlierPosition string `json:"earlier_position,omitempty"`
 	// Promotions lists the last promotions of a standby, from version 6 on: see [Data.PastPromotions].
 	Promotions string `json:"promotions,omitempty"`
-	// Entrusted is the operator and the reason, when a person decided who has the data that count. It
+	// LossAccepted is the operator and the reason, when a person decided who has the data that count. It
 	// stays, whoever writes later, until the next such decision.
-	Entrusted string `json:"entrusted,omitempty"`
-	// Serial counts the changes of who has the data. A [Pair] quotes it.
+	LossAccepted string `json:"entrusted,omitempty"`
+	// Serial counts the changes of who has the data. A [AddStandby] quotes it.
 	Serial uint64 `json:"serial,omitempty"`
-	// At is when Writer last began to write, or was entrusted, by the wall clock of who proposed that, in Unix
+	// At is when Primary last began to write, or was entrusted, by the wall clock of who proposed that, in Unix
 	// milliseconds: for people, never compared.
 	At int64 `json:"at,omitempty"`
-	// DetachedBy is the operator of a [Detach] that is in force, from version 3 on. There is no Partner then.
+	// DetachedBy is the operator of a [Detach] that is in force, from version 3 on. There is no Standby then.
 	DetachedBy string `json:"detached_by,omitempty"`
 	// Ordinary are the nodes whose servers were detached and not set up again, sorted, with spaces
 	// between them. None of them becomes the partner.
@@ -62,13 +62,13 @@ type Data struct {
 	// before, may be missing from the data that count.
 	GivenUp uint64 `json:"given_up,omitempty"`
 	// Unfenced is the primary that its standby has cleared without evidence that it stopped, from version
-	// 5 on. It stays until the next [Open]: before that, the standby may still acknowledge its commits.
+	// 5 on. It stays until the next [SetPrimary]: before that, the standby may still acknowledge its commits.
 	Unfenced Boot `json:"unfenced,omitzero"`
 }
 
 // Known reports whether the ledger knows a database behind the group. After a backup was restored it may know of
 // one, and not who has the data.
-func (d Data) Known() bool { return d.Writer != "" || d.Former != "" }
+func (d Data) Known() bool { return d.Primary != "" || d.Former != "" }
 
 // Fork is the position beyond which nothing that a node wrote was acknowledged. It is "" unless the
 // node is a former writer, and its partner took over.
@@ -76,7 +76,7 @@ func (d Data) Fork(node string) string {
 	if d.Earlier == node {
 		return d.EarlierPosition
 	}
-	if !d.Clean || d.Former != node || d.Writer == node {
+	if !d.Clean || d.Former != node || d.Primary == node {
 		return ""
 	}
 	return d.Position
@@ -84,34 +84,34 @@ func (d Data) Fork(node string) string {
 
 // Writes reports whether the group's holder may have its database open for writes.
 func (g Group) Writes() bool {
-	return !g.Holder.IsZero() && g.Holder.Node == g.Data.Writer && g.Data.Epoch == g.Epoch
+	return !g.Holder.IsZero() && g.Holder.Node == g.Data.Primary && g.Data.Epoch == g.Epoch
 }
 
 // MayWrite says why a node may not take the database behind a group, in words for its operator, and is nil
 // when it may. Life is that of its server now.
-func (r Record) MayWrite(group, node, life string) error {
-	return r.Groups[group].Data.mayWrite(group, node, life)
+func (r Record) MayWrite(group, node, runID string) error {
+	return r.Groups[group].Data.mayWrite(group, node, runID)
 }
 
-func (d Data) mayWrite(group, node, life string) error {
+func (d Data) mayWrite(group, node, runID string) error {
 	switch {
-	case d.Writer == "" && d.Former != "":
+	case d.Primary == "" && d.Former != "":
 		return problem.NewPrimaryUnknown(group, d.Former)
-	case d.Writer == "":
+	case d.Primary == "":
 		// It is no Command: on the wrong node it names an empty database.
 		return problem.Problem{Code: problem.NotSetUp, What: "no primary has been chosen yet", Remedy: "on the node that has the data, run: " + problem.Solevip("db", "init", group)}
-	case d.Writer == node:
+	case d.Primary == node:
 		return nil
 	case d.IsDetached():
 		return d.errDetached()
-	case d.Partner != node:
-		return problem.Problem{Code: problem.MayLackWrites, Node: node, What: node + " is not the synchronous standby, and may be missing transactions from " + d.Writer}
-	case life == "":
+	case d.Standby != node:
+		return problem.Problem{Code: problem.MayLackWrites, Node: node, What: node + " is not the synchronous standby, and may be missing transactions from " + d.Primary}
+	case runID == "":
 		return problem.Problem{Code: problem.ServerDown, Node: node, What: "the database server on " + node + " is not up"}
-	case d.Life != life:
+	case d.RunID != runID:
 		return problem.Problem{
 			Code: problem.MayLackWrites, Node: node,
-			What: fmt.Sprintf("the database server on %s has restarted, and may have lost transactions that it acknowledged to the primary %s", node, d.Writer),
+			What: fmt.Sprintf("the database server on %s has restarted, and may have lost transactions that it acknowledged to the primary %s", node, d.Primary),
 		}
 	}
 	return nil
@@ -125,12 +125,12 @@ func (c Take) checkData(r Record, g Group) error {
 	case c.Protection != ProtectFence && !g.Data.IsDetached() && !r.KnowsUnfenced():
 		return refuse(Unacceptable, "%s has a database, and needs protection %s", c.Group, ProtectFence)
 	}
-	return g.writable(c.Group, c.Boot, c.Life)
+	return g.writable(c.Group, c.Boot, c.RunID)
 }
 
 // writable refuses a boot that may not write to the database behind the group.
-func (g Group) writable(group string, b Boot, life string) error {
-	if err := g.Data.mayWrite(group, b.Node, life); err != nil {
+func (g Group) writable(group string, b Boot, runID string) error {
+	if err := g.Data.mayWrite(group, b.Node, runID); err != nil {
 		return refuse(Incomplete, "%v", err)
 	}
 	return nil
@@ -138,27 +138,27 @@ func (g Group) writable(group string, b Boot, life string) error {
 
 // restored is what a backup says of the data: who wrote last then. Somebody else may have written since.
 func (d Data) restored() Data {
-	if d.Writer == "" {
+	if d.Primary == "" {
 		return d
 	}
-	return Data{Former: d.Writer, Serial: d.Serial, Entrusted: d.Entrusted, At: d.At, Ordinary: d.Ordinary, Copies: d.Copies, Distrusts: d.Distrusts, Unfenced: d.Unfenced}
+	return Data{Former: d.Primary, Serial: d.Serial, LossAccepted: d.LossAccepted, At: d.At, Ordinary: d.Ordinary, Copies: d.Copies, Distrusts: d.Distrusts, Unfenced: d.Unfenced}
 }
 
-// maxLife bounds the life of a server, and maxPosition what it calls a place in its log, in bytes.
+// maxRunID bounds the life of a server, and maxPosition what it calls a place in its log, in bytes.
 const (
-	maxLife     = 200
+	maxRunID    = 200
 	maxPosition = 4096
 )
 
-// checkLife refuses what is no life of a server: it is one word.
-func checkLife(life string) error {
-	if !isLife(life) {
-		return refuse(Unacceptable, "%.40q is not a valid id of a server run", life)
+// checkRunID refuses what is no life of a server: it is one word.
+func checkRunID(runID string) error {
+	if !isRunID(runID) {
+		return refuse(Unacceptable, "%.40q is not a valid id of a server run", runID)
 	}
 	return nil
 }
 
-func isLife(life string) bool {
+func isRunID(runID string) bool {
 	strange := func(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) }
-	return life != "" && len(life) <= maxLife && !strings.ContainsFunc(life, strange)
+	return runID != "" && len(runID) <= maxRunID && !strings.ContainsFunc(runID, strange)
 }

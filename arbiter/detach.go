@@ -64,7 +64,7 @@ func (d Data) withOrdinary(node string, is bool) Data {
 
 // errDetached says why no other node gets a database that is detached.
 func (d Data) errDetached() error {
-	return problem.Problem{Code: problem.Detached, What: "the database is detached, and only the server on " + d.Writer + " is writable"}
+	return problem.Problem{Code: problem.Detached, What: "the database is detached, and only the server on " + d.Primary + " is writable"}
 }
 
 func (c Detach) apply(r Record) (Record, error) {
@@ -76,7 +76,7 @@ func (c Detach) apply(r Record) (Record, error) {
 		return r, refuse(Unacceptable, "%s is not a node of this cluster", c.Node)
 	case g.Epoch != c.Epoch:
 		return r, refuse(Stale, "%s is at epoch %d, not %d", c.Group, g.Epoch, c.Epoch)
-	case g.Data.Writer == "":
+	case g.Data.Primary == "":
 		return r, refuse(Incomplete, "%v", g.Data.mayWrite(c.Group, c.Node, ""))
 	case !g.Suspect.IsZero():
 		return r, refuse(Busy, "%v may still write to the database of %s", g.Suspect, c.Group)
@@ -93,7 +93,7 @@ func (c Detach) apply(r Record) (Record, error) {
 		told, _ := r.Nodes[c.Node].Server(c.Group)
 		data = data.asAttached(g, told.Copy)
 		if r.AtLeast(withPromotions) { // an earlier decision may have been for another node
-			data.Entrusted = Brief(c.Operator + ": db init after db detach")
+			data.LossAccepted = Brief(c.Operator + ": db init after db detach")
 		}
 	}
 	g.Data = data
@@ -109,7 +109,7 @@ func (c Detach) detached(g Group) (Data, error) {
 	case g.Next != "" || !g.Holder.IsZero() && !g.Writes():
 		return d, refuse(Busy, "a switchover or failover of %s is in progress", c.Group)
 	}
-	d.DetachedBy, d.Partner, d.Life = Brief(c.Operator), "", ""
+	d.DetachedBy, d.Standby, d.RunID = Brief(c.Operator), "", ""
 	return d, nil
 }
 
@@ -120,7 +120,7 @@ func (c Detach) attached(g Group) (Data, error) {
 		return d, refuse(Stale, "the database record of %s changed since it was read (%d, now %d)", c.Group, c.Seen, d.Serial)
 	case !d.IsDetached():
 		return d, nil
-	case c.Node != d.Writer:
+	case c.Node != d.Primary:
 		return d, refuse(Unacceptable, "%v: attach it there first", d.errDetached())
 	case !g.Holder.IsZero():
 		d.Epoch = g.Epoch // its server is open already, whenever it took the group
@@ -140,7 +140,7 @@ func (d Data) asAttached(g Group, id string) Data {
 		d.GivenUp--
 	}
 	if id != "" {
-		d.Copies = d.Writer + "=" + id
+		d.Copies = d.Primary + "=" + id
 		d.Distrusts++
 	}
 	return d

@@ -33,7 +33,7 @@ func ExampleApply() {
 
 	// A takeover quotes what b saw. It is refused if a has renewed its lease since then.
 	seen := arbiter.See(record, "web")
-	propose(arbiter.Beat{Boot: a})
+	propose(arbiter.Renew{Boot: a})
 	propose(arbiter.Take{Group: "web", Boot: b, Protection: arbiter.ProtectFence, Seen: seen})
 
 	// Now a stays silent. It becomes the suspect, because it may still have the addresses up.
@@ -45,14 +45,14 @@ func ExampleApply() {
 	propose(arbiter.Intent{Group: "web", Boot: b, Epoch: 2, Suspect: a})
 	propose(arbiter.Clear{Group: "web", Boot: b, Epoch: 2, Suspect: a, Evidence: arbiter.PowerOffVerified})
 	show()
-	propose(arbiter.Beat{Boot: a})
+	propose(arbiter.Renew{Boot: a})
 
 	// Output:
 	// epoch 1: holder "a", suspect ""
 	// arbiter.Take refused: stale
 	// epoch 2: holder "b", suspect "a"
 	// epoch 2: holder "b", suspect ""
-	// arbiter.Beat refused: fenced
+	// arbiter.Renew refused: fenced
 }
 
 // A backend with a replicated log encodes each command once. Every replica decodes and applies it.

@@ -143,7 +143,7 @@ func Ranks(byGroup map[string]Rank) string {
 	for _, group := range slices.Sorted(maps.Keys(byGroup)) {
 		rank := byGroup[group]
 		why := Brief(rank.Why)
-		if why != "" && out.Len()+len(why) > maxUnfit {
+		if why != "" && out.Len()+len(why) > maxIneligible {
 			why = "see solevip status there"
 		}
 		fmt.Fprintf(&out, "%s\t%d %d %d\t%s\n", group, rank.Priority, rank.Failing, rank.Due, why)

@@ -42,7 +42,7 @@ func TestFailbackCommands(t *testing.T) {
 	} {
 		r := Record{Version: Version, Nodes: map[string]Node{}, Groups: map[string]Group{"web": {Epoch: 1, Holder: boot("b"), Addresses: "10.0.0.1"}}}
 		for _, node := range []string{"a", "b", "c"} {
-			r.Nodes[node] = Node{Boot: boot(node), Beat: 1}
+			r.Nodes[node] = Node{Boot: boot(node), Renewals: 1}
 		}
 		var err error
 		for _, c := range tt.commands {

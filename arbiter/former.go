@@ -61,7 +61,7 @@ func (c Succeed) apply(r Record) (Record, error) {
 		return r, err
 	}
 	n := r.Nodes[c.Boot.Node]
-	n.Beat++
+	n.Renewals++
 	next := map[string]Group{}
 	for _, name := range c.Groups {
 		g := r.Groups[name]

@@ -46,7 +46,7 @@ func FuzzDecode(f *testing.F) {
 func FuzzACommandIsCutAsItIsParsed(f *testing.F) {
 	a, b := Boot{"a", "k1", "i1"}, Boot{"b", "k2", "i2"}
 	for _, c := range []Command{
-		Beat{Boot: a, Seen: 1, Down: "d", Unfit: "u", Servers: "s"},
+		Renew{Boot: a, Seen: 1, Down: "d", Ineligible: "u", Servers: "s"},
 		Take{"g", a, ProtectFence, "x", "10.0.0.1", "f", "l", Sight{1, b, a, 2}, 3},
 		Clear{"g", a, 1, b, Expired, 2, "m", "d", 3, false},
 		Release{Group: "g", Boot: a, Epoch: 1, Why: "w", At: 2},

@@ -18,7 +18,7 @@ type Heartbeat struct {
 
 // text is the heartbeat as a beat carries it; "" for none.
 func (h Heartbeat) text() string {
-	if !isLife(h.Data) {
+	if !isRunID(h.Data) {
 		return ""
 	}
 	return fmt.Sprintf("%s %d %d %t", h.Data, h.Epoch, h.Number, h.Last)
@@ -35,7 +35,7 @@ func parseHeartbeat(text string) Heartbeat {
 	epoch, noEpoch := strconv.ParseUint(words[1], 10, 64)
 	number, noNumber := strconv.ParseUint(words[2], 10, 64)
 	last, noLast := strconv.ParseBool(words[3])
-	if cmp.Or(noEpoch, noNumber, noLast) != nil || !isLife(words[0]) {
+	if cmp.Or(noEpoch, noNumber, noLast) != nil || !isRunID(words[0]) {
 		return Heartbeat{}
 	}
 	return Heartbeat{Data: words[0], Epoch: epoch, Number: number, Last: last}

@@ -64,7 +64,7 @@ func (c Import) apply(r Record) (Record, error) {
 	next.Nodes, next.Groups, next.Devices = overlaid(r.Nodes, next.Nodes), overlaid(r.Groups, next.Groups), overlaid(r.Devices, next.Devices)
 	for name, was := range r.Nodes {
 		n := next.Nodes[name]
-		n.Beat, n.Knows = max(n.Beat, was.Beat)+1, 0 // a command that quotes an earlier beat is stale
+		n.Renewals, n.Knows = max(n.Renewals, was.Renewals)+1, 0 // a command that quotes an earlier beat is stale
 		next.Nodes[name] = n
 	}
 	return next, nil
@@ -87,7 +87,7 @@ func (r Record) importable() error {
 	switch {
 	case r.Version > Version:
 		return refuse(Unacceptable, "the export has version %d of the ledger, and this release knows %d: upgrade it", r.Version, Version)
-	case !r.AtLeast(withSeal) || !isLife(r.Origin.ID) || r.Sealed(), r.held(), slices.ContainsFunc(r.Fences, open):
+	case !r.AtLeast(withSeal) || !isRunID(r.Origin.ID) || r.Sealed(), r.held(), slices.ContainsFunc(r.Fences, open):
 		return refuse(Unacceptable, "an imported record has an origin, and no seal, holder or open fence")
 	case len(r.Fences) > 2*fenceHistory || len(r.History) > maxHistory: // each later command would have to cut them down
 		return refuse(Unacceptable, "%d fences and %d bytes of history are more than a ledger keeps", len(r.Fences), len(r.History))

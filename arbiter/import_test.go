@@ -30,10 +30,10 @@ func TestAnImportRefusesWhatNoExportGives(t *testing.T) {
 func TestABackupOfAFormerVersionIsImportedAsTheOldestVersion(t *testing.T) {
 	a := Boot{Node: "a", Kernel: "k", Incarnation: "i"}
 	for version := range OldestVersion {
-		backup := Record{Version: version, Nodes: map[string]Node{"a": {Boot: a, Knows: version}}, Groups: map[string]Group{"db": {Epoch: 4, Holder: a, Data: Data{Writer: "a"}}}}
+		backup := Record{Version: version, Nodes: map[string]Node{"a": {Boot: a, Knows: version}}, Groups: map[string]Group{"db": {Epoch: 4, Holder: a, Data: Data{Primary: "a"}}}}
 		r, err := Apply(Record{}, Import{Node: "a", Record: Imported(backup, "i", "db")})
 		if g := r.Groups["db"]; err != nil || r.Version != OldestVersion || g.Suspect != a || g.Epoch <= 4 ||
-			g.Data.Writer != "" {
+			g.Data.Primary != "" {
 			t.Fatalf("version %d: %+v, %v", version, r, err)
 		}
 		if _, err := Apply(r, Register{Boot: a, Knows: version}); err == nil {

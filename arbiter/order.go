@@ -53,10 +53,10 @@ func (c Order) apply(r Record) (Record, error) {
 		return r, refuse(Stale, "%v is not the newest boot of %s (%v is)", c.Target, c.Target.Node, n.Boot)
 	case n.Fenced && !c.Force:
 		return r, refuse(FencedBoot, "%v is already fenced", c.Target)
-	case !c.Force && n.Beat != c.Seen && len(r.HeldBy(c.Target)) > 0:
-		return r, refuse(Stale, "%v is healthy: it holds a group and has just renewed its lease (renewal %d, now %d)", c.Target, c.Seen, n.Beat)
-	case !c.Force && n.Heirs.Exclude(c.Boot.Node) && len(r.HeldBy(c.Target)) > 0:
-		return r, refuse(Unacceptable, "%s may be healthy and serving in failsafe mode: run this on %s, or add --force", c.Target.Node, n.Heirs.Names()[0])
+	case !c.Force && n.Renewals != c.Seen && len(r.HeldBy(c.Target)) > 0:
+		return r, refuse(Stale, "%v is healthy: it holds a group and has just renewed its lease (renewal %d, now %d)", c.Target, c.Seen, n.Renewals)
+	case !c.Force && n.Successors.Exclude(c.Boot.Node) && len(r.HeldBy(c.Target)) > 0:
+		return r, refuse(Unacceptable, "%s may be healthy and serving in failsafe mode: run this on %s, or add --force", c.Target.Node, n.Successors.Names()[0])
 	case !c.Force && r.Origin.Seal != "" && r.Expects(c.Target.Node) && r.Involves(c.Target):
 		return r, refuse(Unacceptable, "%s may be healthy and still using the previous, sealed ledger: restart its daemon with the new configuration, or add --force", c.Target.Node)
 	}

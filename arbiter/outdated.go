@@ -34,8 +34,8 @@ func (r Record) Restrict(c Command) (Command, error) {
 			c.Machine, c.UUID, c.Probes = r.machine(c.Machine), r.machine(c.UUID), r.probes(c.Probes)
 		}
 		return c, nil
-	case Beat:
-		return Beat{Boot: c.Boot, Seen: c.Seen, Down: c.Down, Probes: r.probes(c.Probes)}, nil
+	case Renew:
+		return Renew{Boot: c.Boot, Seen: c.Seen, Down: c.Down, Probes: r.probes(c.Probes)}, nil
 	case Release:
 		return Release{Group: c.Group, Boot: c.Boot, Epoch: c.Epoch, Dirty: c.Dirty, At: c.At}, nil
 	case Succeed: // it precedes the release of what a previous daemon held

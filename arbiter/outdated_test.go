@@ -9,8 +9,8 @@ import (
 func TestAnOutdatedLedgerGetsNoCommandThatGivesARight(t *testing.T) {
 	for version := range OldestVersion {
 		for _, c := range []Command{
-			Take{}, Intent{}, Clear{}, Order{}, Cycle{}, Witness{}, Move{}, Assign{}, Open{}, Pair{}, Alone{},
-			Entrust{}, Trust{}, Detach{}, Seal{}, Standby{}, Publish{}, Owe{},
+			Take{}, Intent{}, Clear{}, Order{}, Cycle{}, Witness{}, Move{}, Assign{}, SetPrimary{}, AddStandby{}, DropStandby{},
+			AcceptLoss{}, Trust{}, Detach{}, Seal{}, OutOfService{}, Publish{}, Owe{},
 		} {
 			if _, err := (Record{Version: version}).Restrict(c); !errors.Is(err, ErrNotProposed) {
 				t.Errorf("version %d, %T: %v", version, c, err)
@@ -28,8 +28,8 @@ func TestAnOutdatedLedgerGetsOnlyFieldsOfItsVersion(t *testing.T) {
 	register := Register{Boot: a, Knows: Version, Machine: "m", UUID: "u", Probes: "p"}
 	first := register
 	first.First = true
-	beat := Beat{
-		Boot: a, Seen: 2, Down: "g", Unfit: "u", Ranks: "r", Servers: "s", Probes: "p", Heirs: "h", Machine: "m",
+	renewal := Renew{
+		Boot: a, Seen: 2, Down: "g", Ineligible: "u", Ranks: "r", Servers: "s", Probes: "p", Successors: "h", Machine: "m",
 		UUID: "u", Platform: Virtual,
 	}
 	release := Release{Group: "g", Boot: a, Epoch: 3, Dirty: true, Why: "w", Unclean: "u", MovedTo: "b", Fault: true}
@@ -41,8 +41,8 @@ func TestAnOutdatedLedgerGetsOnlyFieldsOfItsVersion(t *testing.T) {
 		{1, register, Register{Boot: a, Knows: Version}},
 		{2, register, Register{Boot: a, Knows: Version, Machine: "m", UUID: "u"}},
 		{3, register, register},
-		{2, beat, Beat{Boot: a, Seen: 2, Down: "g"}},
-		{5, beat, Beat{Boot: a, Seen: 2, Down: "g", Probes: "p"}},
+		{2, renewal, Renew{Boot: a, Seen: 2, Down: "g"}},
+		{5, renewal, Renew{Boot: a, Seen: 2, Down: "g", Probes: "p"}},
 		{1, release, Release{Group: "g", Boot: a, Epoch: 3, Dirty: true}},
 		{1, Attest{Target: a}, Attest{Target: a}},
 		{2, Succeed{Boot: a}, Succeed{Boot: a}},

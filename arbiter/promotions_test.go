@@ -14,11 +14,11 @@ type switchingPair struct {
 }
 
 func newSwitchingPair(t *testing.T, version int) *switchingPair {
-	db := Group{Protection: ProtectFence, Data: Data{Writer: "a", Partner: "b", Life: "1"}}
+	db := Group{Protection: ProtectFence, Data: Data{Primary: "a", Standby: "b", RunID: "1"}}
 	r := Record{Version: version, Nodes: map[string]Node{}, Groups: map[string]Group{"db": db}}
 	for _, node := range []string{"a", "b"} {
 		boot := Boot{Node: node, Kernel: "1", Incarnation: "1"}
-		r.Nodes[node] = Node{Boot: boot, Servers: Servers(map[string]Served{"db": {Life: "1"}})}
+		r.Nodes[node] = Node{Boot: boot, Servers: Servers(map[string]Served{"db": {RunID: "1"}})}
 	}
 	return &switchingPair{t, r}
 }
@@ -34,10 +34,10 @@ func (p *switchingPair) must(next Record, err error) {
 func (p *switchingPair) swap(position string) {
 	p.t.Helper()
 	g := p.r.Groups["db"]
-	g.Holder, g.Epoch = p.r.Nodes[g.Data.Partner].Boot, g.Epoch+1
-	open := Open{Group: "db", Boot: g.Holder, Epoch: g.Epoch, Life: "1", Position: position}
+	g.Holder, g.Epoch = p.r.Nodes[g.Data.Standby].Boot, g.Epoch+1
+	open := SetPrimary{Group: "db", Boot: g.Holder, Epoch: g.Epoch, RunID: "1", Position: position}
 	p.must(open.apply(p.r.withGroup("db", g)))
-	pair := Pair{Group: "db", Boot: g.Holder, Epoch: g.Epoch, Partner: g.Data.Writer, Life: "1", Seen: g.Data.Serial + 1}
+	pair := AddStandby{Group: "db", Boot: g.Holder, Epoch: g.Epoch, Standby: g.Data.Primary, RunID: "1", Seen: g.Data.Serial + 1}
 	p.must(pair.apply(p.r))
 }
 
@@ -78,12 +78,12 @@ func TestAnOperatorsDecisionEndsThePromotions(t *testing.T) {
 	if got := g.Data.asAttached(g, "copy").PastPromotions(); got != nil {
 		t.Errorf("after an attach: %v", got)
 	}
-	gap, err := Alone{Group: "db", Boot: g.Holder, Epoch: g.Epoch, Gap: true}.apply(p.r)
+	gap, err := DropStandby{Group: "db", Boot: g.Holder, Epoch: g.Epoch, Gap: true}.apply(p.r)
 	if got := gap.Groups["db"].Data.PastPromotions(); got != nil || err != nil {
 		t.Errorf("after a gap in the log: %v, %v", got, err)
 	}
 	g.Holder = Boot{}
-	p.must(Entrust{Group: "db", To: "a", Epoch: g.Epoch, Operator: "o", Reason: "r"}.apply(p.r.withGroup("db", g)))
+	p.must(AcceptLoss{Group: "db", To: "a", Epoch: g.Epoch, Operator: "o", Reason: "r"}.apply(p.r.withGroup("db", g)))
 	if got := p.past(); got != nil {
 		t.Errorf("after an accepted loss: %v", got)
 	}

@@ -79,7 +79,7 @@ func succeeding(sealed Record) Record {
 	r := sealed
 	r.Seal, r.Findings, r.Nodes, r.Groups = Seal{}, nil, maps.Clone(r.Nodes), maps.Clone(r.Groups)
 	for name, n := range r.Nodes { // these reports go on to the sealed ledger, and are stale here
-		n.Watchdog, n.Down, n.Unfit, n.Ranks, n.Probes, n.Servers, n.ServersStale = Watchdog{}, "", "", "", "", "", false
+		n.Watchdog, n.Down, n.Ineligible, n.Ranks, n.Probes, n.Servers, n.ServersStale = Watchdog{}, "", "", "", "", "", false
 		r.Nodes[name] = n
 	}
 	var awaited []string
@@ -107,7 +107,7 @@ func succeeding(sealed Record) Record {
 func (d Data) succeeding(newest Heartbeat, held bool) Data {
 	d.Heartbeat = newest
 	if held {
-		d.Partner, d.Life, d.Heartbeat.Last = "", "", false
+		d.Standby, d.RunID, d.Heartbeat.Last = "", "", false
 		d.Serial++
 	}
 	return d

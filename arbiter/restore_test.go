@@ -9,7 +9,7 @@ import (
 func TestARestoredLedgerFreesNothingThatMayBeHeld(t *testing.T) {
 	a, b := Boot{Node: "a", Kernel: "k1", Incarnation: "i"}, Boot{Node: "b", Kernel: "k2", Incarnation: "i"}
 	backup := Record{
-		Index: 40, Nodes: map[string]Node{"a": {Boot: a, Beat: 7}, "b": {Boot: b, Beat: 9}},
+		Index: 40, Nodes: map[string]Node{"a": {Boot: a, Renewals: 7}, "b": {Boot: b, Renewals: 9}},
 		Groups: map[string]Group{
 			"held":    {Epoch: 3, Holder: a, Protection: ProtectLease, Evidence: Released, Next: "b", At: 1},
 			"claimed": {Epoch: 4, Holder: a, Suspect: b, Protection: ProtectFence},
@@ -53,7 +53,7 @@ func TestARestoredLedgerFreesNothingThatMayBeHeld(t *testing.T) {
 func TestARestoredLedgerWaitsForMachinesThatRun(t *testing.T) {
 	a, b := Boot{Node: "a", Kernel: "k1", Incarnation: "i"}, Boot{Node: "b", Kernel: "k2", Incarnation: "i"}
 	backup := Record{
-		Version: 1, Nodes: map[string]Node{"a": {Boot: a, Beat: 7, Knows: 1}, "b": {Boot: b, Beat: 9, Knows: 1}},
+		Version: 1, Nodes: map[string]Node{"a": {Boot: a, Renewals: 7, Knows: 1}, "b": {Boot: b, Renewals: 9, Knows: 1}},
 		Groups: map[string]Group{"one": {Epoch: 3, Holder: a}, "two": {Epoch: 4, Holder: b}},
 	}
 	r := Restored(backup, "new").Await("a", "arb")

@@ -36,7 +36,7 @@ func (r Record) Sealed() bool { return r.Seal.ID != "" }
 
 func (c Seal) apply(r Record) (Record, error) {
 	switch {
-	case c.Operator == "" || !isLife(c.ID):
+	case c.Operator == "" || !isRunID(c.ID):
 		return r, refuse(Unacceptable, "a seal needs an operator, and one word as its id")
 	case !r.AtLeast(withSeal):
 		return r, refuse(Unacceptable, "a seal needs version %d of the ledger: upgrade every node first", withSeal)
@@ -76,7 +76,7 @@ func (r Record) unsettled() error {
 		case g.Holder.IsZero():
 		case !g.Suspect.IsZero(): // its release would let the holder bind, and an export has room for one suspect
 			return refuse(Busy, "%s is taking %s over from %s: wait until it is up; if %[3]s is certainly off: solevip fence confirm %[3]s", g.Holder.Node, name, g.Suspect.Node)
-		case r.Nodes[g.Holder.Node].Standby != "":
+		case r.Nodes[g.Holder.Node].OutOfService != "":
 			return refuse(Busy, "%s is out of service, but still holds %s: wait for the switchover", g.Holder.Node, name)
 		case g.Data.Known() && !g.Data.IsDetached() && !g.Writes():
 			return refuse(Busy, "%s is promoting the database of %s: wait until it is up", g.Holder.Node, name)
@@ -93,15 +93,15 @@ func (r Record) Admits(c Command) error {
 	}
 	admitted := false
 	switch c := c.(type) {
-	case Seal, Import, Register, Beat, Arm, Release, Succeed, Publish, Revive:
+	case Seal, Import, Register, Renew, Arm, Release, Succeed, Publish, ReportPowerOn:
 		admitted = true
 	case Cycled:
 		admitted = r.Nodes[c.Target].Cycle.Cut.Confirmed
 	case Maintain:
 		admitted = !c.On
-	case Alone: // [Imported] keeps no partner, so the writer needn't wait for a dead one
+	case DropStandby: // [Imported] keeps no partner, so the writer needn't wait for a dead one
 		admitted = !c.Gap
-	case Open: // the writer's server has restarted
+	case SetPrimary: // the writer's server has restarted
 		admitted = r.Groups[c.Group].Writes()
 	}
 	if admitted {

@@ -9,10 +9,10 @@ import (
 
 // Served is a node's own database server behind a group, as its beats tell.
 type Served struct {
-	// Life is a word that changes when the server may have forgotten what it acknowledged as a partner. It is ""
+	// RunID is a word that changes when the server may have forgotten what it acknowledged as a standby. It is ""
 	// while the server is down.
-	Life string
-	Note string // how it stands, for people
+	RunID string
+	Note  string // how it stands, for people
 
 	// Copy is the id of its copy of the data; "" where that isn't known.
 	Copy string
@@ -36,14 +36,14 @@ func Servers(servers map[string]Served) string {
 	var out strings.Builder
 	for _, group := range slices.Sorted(maps.Keys(servers)) {
 		s := servers[group]
-		if !isLife(s.Life) {
-			s.Life = ""
+		if !isRunID(s.RunID) {
+			s.RunID = ""
 		}
 		note := Brief(s.Note)
-		if out.Len()+len(group)+len(s.Life)+len(note) > maxServers {
+		if out.Len()+len(group)+len(s.RunID)+len(note) > maxServers {
 			note = ""
 		}
-		out.WriteString(group + "\t" + s.Life + "\t" + note + "\n")
+		out.WriteString(group + "\t" + s.RunID + "\t" + note + "\n")
 	}
 	for _, group := range slices.Sorted(maps.Keys(servers)) {
 		if s := servers[group]; s.Facts != "" {
@@ -61,7 +61,7 @@ func (n Node) Server(group string) (s Served, told bool) {
 		name, rest, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "\t")
 		switch name {
 		case group:
-			s.Life, s.Note, _ = strings.Cut(rest, "\t")
+			s.RunID, s.Note, _ = strings.Cut(rest, "\t")
 			told = true
 		case factsOf(group):
 			if columns := strings.Split(rest, "\t"); len(columns) >= 4 {
@@ -72,18 +72,18 @@ func (n Node) Server(group string) (s Served, told bool) {
 	return s, told
 }
 
-// SameLives reports whether two texts tell of the same servers in the same lives and with
+// SameRunIDs reports whether two texts tell of the same servers in the same lives and with
 // the same gist, whatever their notes say.
-func SameLives(a, b string) bool {
-	return a == b || lives(a) == lives(b)
+func SameRunIDs(a, b string) bool {
+	return a == b || runIDs(a) == runIDs(b)
 }
 
-func lives(servers string) string {
+func runIDs(servers string) string {
 	var out strings.Builder
 	for line := range strings.Lines(servers) {
 		group, rest, _ := strings.Cut(line, "\t")
-		life, _, _ := strings.Cut(rest, "\t")
-		out.WriteString(group + "\t" + life + "\n")
+		runID, _, _ := strings.Cut(rest, "\t")
+		out.WriteString(group + "\t" + runID + "\n")
 	}
 	return out.String()
 }

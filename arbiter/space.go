@@ -59,7 +59,7 @@ func (r Record) ends(c Register, was Node, g Group, b Boot) bool {
 		return false
 	case !r.AtLeast(withMachines), g.Accept.Takes(NewBootAnywhere):
 		return g.Accept.Takes(NewBoot)
-	case g.Protection == ProtectLease && g.superseded(was).Promise.Heirs == "":
+	case g.Protection == ProtectLease && g.superseded(was).Promise.Successors == "":
 		return true
 	}
 	return (g.Accept.Takes(NewBoot) || g.Protection == ProtectLease) && c.onMachineOf(was) && b.Kernel == was.Boot.Kernel

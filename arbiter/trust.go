@@ -11,7 +11,7 @@ import (
 // on the way. So the ledger lists the copies that solevip made, or that an operator vouched for. Only
 // those become a partner.
 
-// withTrust is the version of the ledger that brought [Trust], [Alone.Gap] and [Data.Heartbeat].
+// withTrust is the version of the ledger that brought [Trust], [DropStandby.Gap] and [Data.Heartbeat].
 const withTrust = 3
 
 // KnowsCopies reports whether the ledger can tell which copies of a database are trusted.
@@ -64,7 +64,7 @@ func (d Data) Trusts(node, id string) bool {
 }
 
 // TrustsReplica reports whether any copy but the writer's is trusted.
-func (d Data) TrustsReplica() bool { return d.Copies != d.onlyOf(d.Writer) }
+func (d Data) TrustsReplica() bool { return d.Copies != d.onlyOf(d.Primary) }
 
 func (d Data) copies() map[string]string {
 	out := map[string]string{}
@@ -99,24 +99,24 @@ func (c Trust) apply(r Record) (Record, error) {
 	switch {
 	case r.Nodes[c.Node].Boot.IsZero():
 		return r, refuse(Unacceptable, "%s is not a node of this cluster", c.Node)
-	case d.Writer == "":
+	case d.Primary == "":
 		return r, refuse(Incomplete, "%v", d.mayWrite(c.Group, c.Node, ""))
-	case c.Copy != "" && !isLife(c.Copy), len(c.Members) > maxServers:
+	case c.Copy != "" && !isRunID(c.Copy), len(c.Members) > maxServers:
 		return r, refuse(Unacceptable, "%.40q is not a valid id of a data directory, or there are too many members", c.Copy)
-	case c.Copy == "" && c.Node == d.Writer:
+	case c.Copy == "" && c.Node == d.Primary:
 		return r, refuse(Unacceptable, "%s was the last primary, so its data of %s is authoritative", c.Node, c.Group)
 	case c.Copy != "" && c.Seen != d.Distrusts:
 		return r, refuse(Stale, "transactions of %s may have been missed since the data was copied to %s", c.Group, c.Node)
 	}
 	copies := d.copies()
 	if d.Copies == "" {
-		for _, node := range append(strings.Fields(c.Members), d.Writer, d.Partner) {
+		for _, node := range append(strings.Fields(c.Members), d.Primary, d.Standby) {
 			copies[node] = AnyCopy
 		}
 		delete(copies, "")
 	}
-	if c.Node == d.Partner && (c.Copy == "" || !d.Trusts(c.Node, c.Copy)) { // it is not the copy that was paired
-		d.Partner, d.Life = "", ""
+	if c.Node == d.Standby && (c.Copy == "" || !d.Trusts(c.Node, c.Copy)) { // it is not the copy that was paired
+		d.Standby, d.RunID = "", ""
 		d.Serial++
 	}
 	if c.Copy == "" {
@@ -128,14 +128,14 @@ func (c Trust) apply(r Record) (Record, error) {
 	return r.withGroup(c.Group, g), nil
 }
 
-// entrustedCopies is the list once an operator has named the writer, whose server has a copy with
+// acceptedCopies is the list once an operator has named the primary, whose server has a copy with
 // an id. The other copies stay trusted only if they go on from the same history. They don't if the
-// writer's copy was never trusted, or if the last writer is named again because it lost writes.
-func (d Data) entrustedCopies(to, id string) string {
+// primary's copy was never trusted, or if the last primary is named again because it lost writes.
+func (d Data) acceptedCopies(to, id string) string {
 	if id == "" { // its server, or its release, can't identify a copy
 		return d.Copies
 	}
-	if d.Known() && d.Writer != to && d.Trusts(to, id) {
+	if d.Known() && d.Primary != to && d.Trusts(to, id) {
 		return d.Copies
 	}
 	return to + "=" + id

@@ -1,7 +1,7 @@
 package arbiter
 
 // A database can fail over while its primary still has power. That primary's commits wait for the
-// recorded standby, and only an [Alone] ends the wait, which the standby's [Take] rules out. So once
+// recorded standby, and only an [DropStandby] ends the wait, which the standby's [Take] rules out. So once
 // the standby has stopped replicating, the former primary acknowledges nothing more.
 
 // withUnfenced is the version that brought [StandbyDetached], and databases under [ProtectLease].
@@ -15,15 +15,15 @@ func Unfenced(p Protection, a Accept) bool { return p == ProtectLease || a.Takes
 
 // StandbyHolds reports whether the suspect is the primary, and the holder its recorded standby.
 func (g Group) StandbyHolds() bool {
-	return g.Data.Partner != "" && g.Data.Partner == g.Holder.Node && g.Data.Writer == g.Suspect.Node
+	return g.Data.Standby != "" && g.Data.Standby == g.Holder.Node && g.Data.Primary == g.Suspect.Node
 }
 
 // SuspectMayCommit reports whether the suspect's server could go on acknowledging commits after the
 // holder's promotion. It can't if it depends on the holder, or if another node was promoted last.
-// After an [Entrust] neither is known.
+// After an [AcceptLoss] neither is known.
 func (g Group) SuspectMayCommit() bool {
 	d := g.Data
-	return !g.Suspect.IsZero() && d.Known() && !d.IsDetached() && !g.StandbyHolds() && (d.Epoch == 0 || d.Writer == g.Suspect.Node)
+	return !g.Suspect.IsZero() && d.Known() && !d.IsDetached() && !g.StandbyHolds() && (d.Epoch == 0 || d.Primary == g.Suspect.Node)
 }
 
 // expire frees one group of a suspect whose lease is over. That boot may still run, and hold other groups.
@@ -52,7 +52,7 @@ func (c Clear) expire(r Record) (Record, error) {
 
 // suspectAgain deals with a primary that was cleared for its standby, which was then not promoted.
 // The operator's choice does not cut that primary off, so other evidence is needed.
-func (c Entrust) suspectAgain(r Record, g Group, primary Boot) (Group, error) {
+func (c AcceptLoss) suspectAgain(r Record, g Group, primary Boot) (Group, error) {
 	switch n := r.Nodes[primary.Node]; {
 	case primary.IsZero() || n.Fenced || n.Boot.Kernel != primary.Kernel:
 	case c.To == primary.Node:

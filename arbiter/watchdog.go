@@ -65,10 +65,10 @@ func (c Arm) apply(r Record) (Record, error) {
 		return r, refuse(Unacceptable, "%d bytes are too many for the name of a watchdog", len(c.Watchdog.Device))
 	case !c.Watchdog.Armed() && c.Watchdog != Watchdog{}:
 		return r, refuse(Unacceptable, "a watchdog needs a timeout")
-	case n.Beat != c.Seen:
-		return r, refuse(Stale, "%v has renewed its lease in the meantime (renewal %d, now %d)", c.Boot, c.Seen, n.Beat)
+	case n.Renewals != c.Seen:
+		return r, refuse(Stale, "%v has renewed its lease in the meantime (renewal %d, now %d)", c.Boot, c.Seen, n.Renewals)
 	}
-	n.Beat++
+	n.Renewals++
 	n.Watchdog = c.Watchdog
 	return r.withNode(c.Boot.Node, n), nil
 }
@@ -85,14 +85,14 @@ func (c Clear) assume(r Record) (Record, error) {
 		return r, refuse(Stale, "the previous holder of %s is %v, not %v", c.Group, g.Suspect, c.Suspect)
 	case n.Boot != c.Suspect:
 		return r, refuse(Unacceptable, "nothing is known of the watchdog of %v (the newest boot of %s is %v)", c.Suspect, c.Suspect.Node, n.Boot)
-	case n.Beat != c.Seen:
-		return r, refuse(Stale, "%v is still running: it has just renewed its lease (renewal %d, now %d)", c.Suspect, c.Seen, n.Beat)
+	case n.Renewals != c.Seen:
+		return r, refuse(Stale, "%v is still running: it has just renewed its lease (renewal %d, now %d)", c.Suspect, c.Seen, n.Renewals)
 	case !n.Watchdog.Proves():
 		return r, refuse(Unacceptable, "%v had no usable watchdog at its last lease renewal", c.Suspect)
 	case !g.Accept.Takes(WatchdogAssumed):
 		return r, refuse(Unacceptable, "%s does not accept %s", c.Group, WatchdogAssumed)
-	case n.Heirs.Exclude(c.Boot.Node):
-		return r, noHeir(c.Boot.Node, n.Heirs)
+	case n.Successors.Exclude(c.Boot.Node):
+		return r, noSuccessor(c.Boot.Node, n.Successors)
 	}
 	f := Fence{
 		Target: c.Suspect, By: c.Boot, Group: c.Group, Epoch: c.Epoch, State: FenceOff, Method: "watchdog " + n.Watchdog.Device,

@@ -146,8 +146,8 @@ func (c Config) Async(g Group) []string {
 	return g.Database.Async
 }
 
-// Heirs lists the other members of a node's protected groups, except asynchronous ones, in the order of the file.
-func (c Config) Heirs(node string) []string {
+// Successors lists the other members of a node's protected groups, except asynchronous ones, in the order of the file.
+func (c Config) Successors(node string) []string {
 	return slices.DeleteFunc(c.members(), func(other string) bool {
 		return other == node || !slices.ContainsFunc(c.Groups, func(g Group) bool {
 			return g.Protection != ProtectVRRP && g.MayHold(node) && g.MayHold(other) && !slices.Contains(c.Async(g), other)

@@ -22,9 +22,9 @@ type Database struct {
 	Kind string `mapstructure:"kind" required:"true" oneof:"mariadb mysql postgresql" hint:"write kind: mariadb, kind: mysql, or kind: postgresql"`
 	// AloneAfter is how long commits wait for a partner that doesn't answer: a duration, or never.
 	AloneAfter string `mapstructure:"alone_after" default:"5s" plain:"true" hint:"write a duration, such as 5s, or never, which blocks writes while there is no synchronous standby"`
-	// Alone and Never are AloneAfter, parsed.
-	Alone time.Duration `mapstructure:"-"`
-	Never bool          `mapstructure:"-"`
+	// AloneAfterDuration and Never are AloneAfter, parsed.
+	AloneAfterDuration time.Duration `mapstructure:"-"`
+	Never              bool          `mapstructure:"-"`
 	// Async lists the members that never become the synchronous standby.
 	Async []string `mapstructure:"async" json:",omitempty" hint:"write async: [db3]"`
 	// DownAfter is how long a writer may complete no commit before it hands over to its partner.
@@ -168,10 +168,10 @@ func validateAloneAfter(rep *report.Report, b *Database, path string) {
 	}
 	const hint = "write a duration, such as 5s, or never, which blocks writes while there is no synchronous standby"
 	var err error
-	if b.Alone, err = time.ParseDuration(b.AloneAfter); err != nil {
+	if b.AloneAfterDuration, err = time.ParseDuration(b.AloneAfter); err != nil {
 		rep.Error(path, fmt.Sprintf("%q is not a duration", b.AloneAfter), hint)
-	} else if b.Alone < shortestAlone || b.Alone > time.Hour {
-		rep.Error(path, fmt.Sprintf("%v is not between %v and 1h", b.Alone, shortestAlone), hint)
+	} else if b.AloneAfterDuration < shortestAlone || b.AloneAfterDuration > time.Hour {
+		rep.Error(path, fmt.Sprintf("%v is not between %v and 1h", b.AloneAfterDuration, shortestAlone), hint)
 	}
 }
 

@@ -16,7 +16,7 @@ func FailsafeObstacle(c Config) (why, remedy string) {
 	switch {
 	case !c.Protected() || c.ArbitersOnly():
 		return "no group uses the ledger", "give a group the protection lease or fence"
-	case !slices.ContainsFunc(c.members(), func(node string) bool { return len(c.Heirs(node)) > 0 }):
+	case !slices.ContainsFunc(c.members(), func(node string) bool { return len(c.Successors(node)) > 0 }):
 		return "no protected group has a second member", "add one"
 	case c.Cluster.Insecure && remote:
 		return "cluster.insecure is true", "remove that key"
@@ -27,7 +27,7 @@ func FailsafeObstacle(c Config) (why, remedy string) {
 	}
 	for _, n := range c.Cluster.Nodes {
 		switch at := netip.AddrPortFrom(n.Address, c.Cluster.Port); {
-		case len(c.Heirs(n.Name)) == 0:
+		case len(c.Successors(n.Name)) == 0:
 		case !n.Address.IsValid():
 			return n.Name + " has no address", "write every member's address under cluster.nodes"
 		case slices.Contains(c.Ledger.Arbiters, at.String()): // The member must not take its port.

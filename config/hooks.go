@@ -72,7 +72,7 @@ func validateDemote(rep *report.Report, c *Config, g *Group, path string) {
 		hint = fmt.Sprintf("shorten it, or write ledger: {ttl: %v}", ttl)
 	}
 	rep.Error(path+".demote.timeout", fmt.Sprintf("%v doesn't fit into the lease: ttl %v - renewal interval %v - margin %v = %v",
-		demote.Timeout, t.TTL, t.Beat, t.Margin, t.Slack()), hint)
+		demote.Timeout, t.TTL, t.RenewInterval, t.Margin, t.Slack()), hint)
 }
 
 func resolveHooks(rs *resolver, h Hooks, path string) {

@@ -50,8 +50,8 @@ func validateTiming(rep *report.Report, c *Config) {
 	}
 	rep.Error("ledger.margin", fmt.Sprintf(
 		"unsafe timing: ttl %v - renewal interval %v - margin %v leaves %v, less than an election takes, %v (%d heartbeats of %v)",
-		t.TTL, t.Beat, t.Margin, t.Slack(), election, electionTakes, t.Heartbeat),
-		fmt.Sprintf("write a margin of at most %v, or a longer ttl", t.TTL-t.Beat-election))
+		t.TTL, t.RenewInterval, t.Margin, t.Slack(), election, electionTakes, t.Heartbeat),
+		fmt.Sprintf("write a margin of at most %v, or a longer ttl", t.TTL-t.RenewInterval-election))
 }
 
 // validateRemote validates the keys of backend remote, and adds the default port to the arbiters'

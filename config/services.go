@@ -23,9 +23,9 @@ type Service struct {
 
 	StartTimeout time.Duration `mapstructure:"start_timeout" computed:"90s, or the unit's or agent's own" range:"100ms-2h"`
 	StopTimeout  time.Duration `mapstructure:"stop_timeout" computed:"90s, or the unit's or agent's own" range:"100ms-2h"`
-	// LookTimeout limits one look at the item's state.
-	LookTimeout time.Duration `mapstructure:"-"`
-	Interval    time.Duration `mapstructure:"interval" computed:"2s (agent: 10s)" range:"100ms-1h"`
+	// InspectTimeout limits one look at the item's state.
+	InspectTimeout time.Duration `mapstructure:"-"`
+	Interval       time.Duration `mapstructure:"interval" computed:"2s (agent: 10s)" range:"100ms-1h"`
 	// Restarts is how often the holder restarts the item within ten minutes before it hands over.
 	Restarts int `mapstructure:"restarts" computed:"2 (mount: 0)" range:"0-100"`
 
@@ -36,18 +36,18 @@ type Service struct {
 const (
 	maxServices = 32 // in one group, without the marker
 
-	serviceTimeout   = service.DefaultTimeout
-	serviceLook      = 10 * time.Second
-	serviceInterval  = 2 * time.Second
-	serviceRestarts  = 2
-	resourceLook     = 20 * time.Second // an agent may ask for more
-	resourceInterval = 10 * time.Second
+	serviceTimeout         = service.DefaultTimeout
+	serviceInspectTimeout  = 10 * time.Second
+	serviceInterval        = 2 * time.Second
+	serviceRestarts        = 2
+	resourceInspectTimeout = 20 * time.Second // an agent may ask for more
+	resourceInterval       = 10 * time.Second
 
 	addressesMarker = string(service.KindAddresses)
 )
 
 func (s Service) spec() service.Spec {
-	out := service.Spec{Timing: service.Timing{Start: s.StartTimeout, Stop: s.StopTimeout, Look: s.LookTimeout, Interval: s.Interval, Restarts: s.Restarts}}
+	out := service.Spec{Timing: service.Timing{Start: s.StartTimeout, Stop: s.StopTimeout, Inspect: s.InspectTimeout, Interval: s.Interval, Restarts: s.Restarts}}
 	switch {
 	case s.Unit != "":
 		out.Kind, out.Name = service.KindUnit, s.Unit
@@ -152,7 +152,7 @@ func hasResourceClass(name string) bool {
 
 func validateService(rep *report.Report, g *Group, s *Service, path string) {
 	kinds := slices.DeleteFunc([]string{"unit", "mount", "agent"}, func(k string) bool { return !rep.Has(path + "." + k) })
-	look, interval, restarts := serviceLook, serviceInterval, serviceRestarts
+	inspect, interval, restarts := serviceInspectTimeout, serviceInterval, serviceRestarts
 	switch {
 	case len(kinds) == 0 && !rep.HasError(path):
 		rep.Error(path, "has no unit, mount or agent", "add one; if these keys belong to the item above, remove the dash")
@@ -166,10 +166,10 @@ func validateService(rep *report.Report, g *Group, s *Service, path string) {
 		restarts = 0
 	case s.Agent != nil:
 		validateResourceAgent(rep, g.Name, s.Agent, path+".agent")
-		look, interval = resourceLook, resourceInterval
+		inspect, interval = resourceInspectTimeout, resourceInterval
 	}
 	s.StartTimeout, s.StopTimeout = cmp.Or(s.StartTimeout, serviceTimeout), cmp.Or(s.StopTimeout, serviceTimeout)
-	s.LookTimeout, s.Interval = look, cmp.Or(s.Interval, interval)
+	s.InspectTimeout, s.Interval = inspect, cmp.Or(s.Interval, interval)
 	if !rep.Has(path + ".restarts") {
 		s.Restarts = restarts
 	}
@@ -220,7 +220,7 @@ func resolveAgentTimeouts(rs *resolver, s *Service, path string) {
 	if advised.Stop > 0 && !rs.rep.Has(path+".stop_timeout") {
 		s.StopTimeout = advised.Stop
 	}
-	s.LookTimeout = max(s.LookTimeout, advised.Look)
+	s.InspectTimeout = max(s.InspectTimeout, advised.Inspect)
 }
 
 func reportFindings(rs *resolver, kind service.Kind, findings []service.Finding, path string) {

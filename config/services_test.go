@@ -15,7 +15,7 @@ func soundServices(t *testing.T, list service.List) {
 	t.Helper()
 	names := map[string]bool{}
 	for _, s := range list {
-		marker, timed := s.Kind == service.KindAddresses, min(s.Timing.Start, s.Timing.Stop, s.Timing.Look, s.Timing.Interval) > 0
+		marker, timed := s.Kind == service.KindAddresses, min(s.Timing.Start, s.Timing.Stop, s.Timing.Inspect, s.Timing.Interval) > 0
 		if names[s.Name] || marker != (s.Name == "") || marker == timed {
 			t.Errorf("item %+v of %+v", s, list)
 		}
@@ -44,8 +44,8 @@ func aboutServices(c Config, err error) (text string) {
 }
 
 func TestTimeoutsOfAResourceAgent(t *testing.T) {
-	seconds := func(start, stop, look time.Duration) service.Timing {
-		return service.Timing{Start: start * time.Second, Stop: stop * time.Second, Look: look * time.Second, Interval: 10 * time.Second, Restarts: 2}
+	seconds := func(start, stop, inspect time.Duration) service.Timing {
+		return service.Timing{Start: start * time.Second, Stop: stop * time.Second, Inspect: inspect * time.Second, Interval: 10 * time.Second, Restarts: 2}
 	}
 	for name, tt := range map[string]struct {
 		keys          string

@@ -4,11 +4,11 @@ import "time"
 
 // Timing holds the protocol's times, which all follow from the ledger's ttl and margin.
 type Timing struct {
-	TTL       time.Duration // how long a beat's grant lasts, from before it was sent
-	Margin    time.Duration // the addresses are down this long before the grant ends
-	Beat      time.Duration // between two renewals
-	Heartbeat time.Duration // of the ledger's leader; an election takes at most four
-	Takeover  time.Duration // how long a challenger waits for a holder's next beat
+	TTL           time.Duration // how long a beat's grant lasts, from before it was sent
+	Margin        time.Duration // the addresses are down this long before the grant ends
+	RenewInterval time.Duration // between two renewals
+	Heartbeat     time.Duration // of the ledger's leader; an election takes at most four
+	Takeover      time.Duration // how long a challenger waits for a holder's next beat
 }
 
 const (
@@ -31,8 +31,8 @@ func defaultMargin(ttl time.Duration) time.Duration {
 // this. Beyond that it grows by a tenth of the ttl, if the margin leaves room: a long ttl is for a
 // slow network, where an election may need a second round.
 func timingOf(ttl, margin time.Duration) Timing {
-	t := Timing{TTL: ttl, Margin: margin, Beat: ttl / 4, Takeover: ttl + ttl*clockRatesApart/100 + margin}
-	fits := (t.TTL - t.Beat - usualMargin) / electionTakes
+	t := Timing{TTL: ttl, Margin: margin, RenewInterval: ttl / 4, Takeover: ttl + ttl*clockRatesApart/100 + margin}
+	fits := (t.TTL - t.RenewInterval - usualMargin) / electionTakes
 	t.Heartbeat = min(fits.Truncate(shortHeartbeat), usualHeartbeat)
 	if t.Heartbeat == usualHeartbeat {
 		longer := min(ttl/10+200*time.Millisecond, t.Slack()/electionTakes, longHeartbeat)
@@ -43,7 +43,7 @@ func timingOf(ttl, margin time.Duration) Timing {
 
 // Slack is the rest of a lease when a beat is due, less the margin. An election or a demote hook
 // may take this long before the addresses must go down.
-func (t Timing) Slack() time.Duration { return t.TTL - t.Beat - t.Margin }
+func (t Timing) Slack() time.Duration { return t.TTL - t.RenewInterval - t.Margin }
 
 // ttlFor returns the shortest ttl, in tenths of a second, that leaves the given slack with the
 // default margin.

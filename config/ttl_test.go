@@ -44,7 +44,7 @@ func TestDefaultTTL(t *testing.T) {
 func times(c Config) []time.Duration {
 	t := c.Timing
 	all := []time.Duration{
-		c.Ledger.TTL, c.Ledger.Margin, t.TTL, t.Margin, t.Beat, t.Heartbeat, t.Takeover,
+		c.Ledger.TTL, c.Ledger.Margin, t.TTL, t.Margin, t.RenewInterval, t.Heartbeat, t.Takeover,
 		c.Cluster.Watchdog.Timeout, c.Groups[0].Hooks.Demote.Timeout,
 	}
 	for _, n := range c.Cluster.Nodes[:3] {

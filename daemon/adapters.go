@@ -81,7 +81,7 @@ type Kernel interface {
 	// Unbind takes the addresses of groups down. It may be called at any time, and repeatedly.
 	Unbind(groups ...string) error
 	// Reconcile makes the kernel agree with the last Bind and Unbind, and returns what it repaired.
-	Reconcile() (mended []string, err error)
+	Reconcile() (repaired []string, err error)
 	// Changed sends when something else may have changed the kernel's state, until ctx ends.
 	Changed(ctx context.Context) <-chan struct{}
 	// Announce announces to the neighbours where the addresses of groups are.
@@ -114,7 +114,7 @@ type Link interface {
 type Check interface {
 	Options() health.Options
 	// Run reports the check's state whenever it changes, until ctx ends.
-	Run(ctx context.Context, report func(health.Standing))
+	Run(ctx context.Context, report func(health.CheckState))
 }
 
 // holderCheck is a [Check] that counts only on the holder, and so must know whether this node holds

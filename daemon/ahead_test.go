@@ -10,9 +10,9 @@ func TestAHolderWithoutPowerIsReplacedWhenItsSilenceWasWatched(t *testing.T) {
 		c.held()
 		c.kill("db1")
 		c.machine["db1"].bmc.set((*bmc).goesOff)
-		time.Sleep(beat)
-		lastBeat := c.now() - time.Duration(c.status("db2").Nodes[0].BeatAgeMS)*time.Millisecond
-		silence := c.await("db2 binds db", 2*takeover) - lastBeat
+		time.Sleep(renewal)
+		lastRenewal := c.now() - time.Duration(c.status("db2").Nodes[0].RenewalAgeMS)*time.Millisecond
+		silence := c.await("db2 binds db", 2*takeover) - lastRenewal
 		if silence < takeover || silence > takeover+200*time.Millisecond {
 			t.Errorf("up after %v of silence, want a little more than %v", silence, takeover)
 		}

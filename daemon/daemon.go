@@ -67,7 +67,7 @@ func New(o Options) (*Daemon, error) {
 		_, _ = mailbox.Ask(box.Context(), box, func(now time.Duration) bool { pr.learn(now, r); return true })
 	})
 	devices := &fencer.Devices{
-		Self: o.Node, UUID: o.UUID, Nodes: o.nodeNames(), Plans: o.Fencing, ThenOn: o.Revive, TTL: o.TTL,
+		Self: o.Node, UUID: o.UUID, Nodes: o.nodeNames(), Plans: o.Fencing, ThenOn: o.PowerOnAfterFence, TTL: o.TTL,
 		Client: pr.client, Reachable: o.Reachable, Pings: o.Pings,
 	}
 	fences := fencer.New(o.Boot, devices, tracker, box, fenceListener{o.Observer, publisher, watching}, o.Log)
@@ -128,7 +128,7 @@ func newSession(o Options) *claim.Session {
 	}
 	s := claim.NewSession(o.Boot, confdiff.Encode(o.Shared), o.TTL, o.Margin)
 	s.Manual, s.Machine, s.UUID = o.RejoinManually, cmp.Or(o.Machine, o.Node), o.UUID
-	s.Succession = claim.Succession{Alone: o.Alone, Groups: map[string]string{}}
+	s.Succession = claim.Succession{Exclusive: o.Exclusive, Groups: map[string]string{}}
 	s.Nodes, s.Platform = o.nodeNames(), o.Platform
 	var err error
 	if s.Unreleased, err = identity.LoadReleases(o.StateDir); err != nil {
@@ -145,7 +145,7 @@ func newCycler(o Options) *claim.Cycler {
 			continue
 		}
 		c.Reads = append(c.Reads, n.Name)
-		if plan.CanRevive() == nil {
+		if plan.CanPowerOn() == nil {
 			c.Cuts = append(c.Cuts, n.Name)
 		}
 	}

@@ -68,7 +68,7 @@ func TestBlockedIsShownUntilThereIsEvidence(t *testing.T) {
 // observed writes what is counted to the tape.
 type observed struct{ tape *tape }
 
-func (o observed) Beat(outcome string, took time.Duration) {
+func (o observed) Renewal(outcome string, took time.Duration) {
 	o.tape.add("counted a beat %s after %v", outcome, took)
 }
 func (o observed) Hook(group, stage, outcome string, took time.Duration) {
@@ -90,7 +90,7 @@ func TestWhatHappensIsCounted(t *testing.T) {
 		}
 		c.held()
 		c.awaitFrom(0, "counted promote of db ok after 30ms", c.now())
-		c.await("counted a beat agreed after 5ms", beat)
+		c.await("counted a beat agreed after 5ms", renewal)
 		c.machine["db1"].running.replica.set(silent)
 		c.await("counted a beat lost after 750ms", ttl)
 		c.kill("db1")

@@ -34,7 +34,7 @@ type databaseState struct {
 	tracker       problem.Tracker // of this node's own server
 	wanted        string          // the standby that a switchover on this node waits for
 	checkRequest  uint64          // grows when a planned move on this node needs the servers checked
-	awaitsPartner bool            // the standby began with a partner, so the node serves until it can hand over
+	awaitsStandby bool            // the standby began with a standby, so the node serves until it can hand over
 }
 
 // wantedSuffix marks the line of a node's server report that asks for a standby, in place of an
@@ -80,7 +80,7 @@ func (g *group) addKeeper(o *Options, client *ledger.Client, changed func()) {
 // server open.
 func agreeForKeeper(client *ledger.Client, detached rundir.Marker) func(context.Context, arbiter.Command) error {
 	return func(ctx context.Context, c arbiter.Command) error {
-		if open, opens := c.(arbiter.Open); opens {
+		if open, opens := c.(arbiter.SetPrimary); opens {
 			if err := detached.Remove(); err != nil {
 				return err
 			}
@@ -127,19 +127,19 @@ func (g *group) served(cl *snapshot.Cluster, is *snapshot.Group) arbiter.Served 
 	data := cl.Record.Groups[is.LedgerName].Data
 	obstacle := ""
 	if status.NeedsFence(cl, is) {
-		obstacle = status.UnprotectedFrom(cl, is, data.Writer).String()
+		obstacle = status.UnprotectedFrom(cl, is, data.Primary).String()
 	}
 	r, s := is.Server.Report, g.keeper.Served(obstacle)
 	switch {
-	case r.Extra != nil:
-		s.Life, s.Note = "", problem.NoteExtra
+	case r.Errant != nil:
+		s.RunID, s.Note = "", problem.NoteErrant
 	case r.Stop.Ordered:
 		s.Note = r.Stop.String()
 	case r.Failed != "":
 		s.Note = r.Failed
 	}
-	if data.IsOrdinary(cl.Self) && !data.IsDetached() && s.Life != "" {
-		s.Life, s.Note = "", problem.NoteDetached
+	if data.IsOrdinary(cl.Self) && !data.IsDetached() && s.RunID != "" {
+		s.RunID, s.Note = "", problem.NoteDetached
 	}
 	return s
 }
@@ -173,16 +173,16 @@ const (
 // departure is why this node would give a group up now. A fault comes first.
 func (g *group) departure(now time.Duration, stopping bool) departure {
 	in := g.machine.View().Group
-	standby := g.unfit.Code == problem.NodeOnStandby && g.fitnessFacts(now).Fault(now) == ""
-	g.db.awaitsPartner = standby && (g.db.awaitsPartner || in.Data.Partner != "" || g.keeper != nil && g.keeper.Report().Nominee != "")
+	outOfService := g.ineligible.Code == problem.NodeOutOfService && g.fitnessFacts(now).Fault(now) == ""
+	g.db.awaitsStandby = outOfService && (g.db.awaitsStandby || in.Data.Standby != "" || g.keeper != nil && g.keeper.Report().Nominee != "")
 	switch {
 	case g.keeper != nil && g.keeper.HandsOver():
 		return ending
-	case g.keeper == nil || !g.unfit.IsZero() && !standby:
+	case g.keeper == nil || !g.ineligible.IsZero() && !outOfService:
 		return failing
-	case stopping || standby && !g.db.awaitsPartner:
+	case stopping || outOfService && !g.db.awaitsStandby:
 		return ending
-	case standby:
+	case outOfService:
 		return resting
 	case in.Next != "":
 		return switching
@@ -201,7 +201,7 @@ func (g *group) isPrecaution(a claim.Demote, r arbiter.Record, self string) bool
 // closeDatabase closes the server, and calls before when nothing else is left to wait for. kept
 // means that a planned move was refused, and the server is open as it was.
 func (g *group) closeDatabase(ctx context.Context, keeper *database.Keeper, why departure, before func()) (kept bool, err error) {
-	switch planned, limit := database.BeforeClose(ctx, before), g.o.Database.CloseWithin; why {
+	switch planned, limit := database.BeforeDemote(ctx, before), g.o.Database.CloseWithin; why {
 	case ending:
 		return false, keeper.Leave(planned, limit)
 	case resting:
@@ -245,38 +245,38 @@ func (g *group) refuseClients(log *slog.Logger) {
 }
 
 // keeperInput is what a group's keeper must know of the ledger and of the other members.
-func keeperInput(cl *snapshot.Cluster, g *snapshot.Group, peers []dbstate.Peer) dbstate.Standing {
+func keeperInput(cl *snapshot.Cluster, g *snapshot.Group, peers []dbstate.Peer) dbstate.GroupState {
 	in := cl.Record.Groups[g.LedgerName]
-	s := dbstate.Standing{Self: cl.Self, Group: g.LedgerName, Data: in.Data, Maintenance: cl.Record.Maintenance.On, Sealed: cl.Record.Sealed()}
+	s := dbstate.GroupState{Self: cl.Self, Group: g.LedgerName, Data: in.Data, Maintenance: cl.Record.Maintenance.On, Sealed: cl.Record.Sealed()}
 	s.Heartbeat = cl.Record.NewestHeartbeat(g.LedgerName)
 	s.CutOff, s.Failsafe = cl.CutOff(), cl.Failsafe(cl.Self)
 	if in.Holder == cl.Boot {
 		s.Epoch = in.Epoch
 	}
-	s.Holds = in.Holder.Node == in.Data.Writer && in.Data.Epoch == in.Epoch && in.Suspect.IsZero()
-	s.HandedOver = in.Evidence == arbiter.Released && (in.MovedTo == cl.Self || fitness.Standby(cl.Record, in.Previous) != "")
+	s.Holds = in.Holder.Node == in.Data.Primary && in.Data.Epoch == in.Epoch && in.Suspect.IsZero()
+	s.HandedOver = in.Evidence == arbiter.Released && (in.MovedTo == cl.Self || fitness.OutOfService(cl.Record, in.Previous) != "")
 	s.Taken = !in.Holder.IsZero() && in.Holder.Node != cl.Self
 	for _, n := range cl.Nodes {
 		if request, made := cl.Record.Nodes[n.Name].Server(g.LedgerName + wantedSuffix); made && !cl.Silent(n.Name) {
-			s.Wanted = request.Life
+			s.Wanted = request.RunID
 		}
 		if request, made := cl.Record.Nodes[n.Name].Server(g.LedgerName + checkSuffix); made {
 			if s.CheckRequests == nil {
 				s.CheckRequests = map[string]uint64{}
 			}
-			s.CheckRequests[n.Name], _ = strconv.ParseUint(request.Life, 10, 64)
+			s.CheckRequests[n.Name], _ = strconv.ParseUint(request.RunID, 10, 64)
 		}
 	}
-	if in.Next != "" && in.Next == in.Data.Partner {
+	if in.Next != "" && in.Next == in.Data.Standby {
 		s.Wanted = in.Next
 	}
 	for _, p := range peers {
 		n := cl.Record.Nodes[p.Node]
 		reported, _ := n.Server(g.LedgerName)
 		s.Members = append(s.Members, dbstate.Member{
-			Peer: p, Life: reported.Life, Alive: !n.Fenced && !cl.Silent(p.Node), Report: reported, Fresh: cl.Fresh(p.Node),
-			Unfit: fitness.Obstacle(cl, g, p.Node), Outdated: cl.Outdated(p.Node), Promised: cl.Promised(p.Node),
-			OutOfService: n.Standby != "", Async: slices.Contains(g.Config.Async, p.Node),
+			Peer: p, RunID: reported.RunID, Alive: !n.Fenced && !cl.Silent(p.Node), Report: reported, Fresh: cl.Fresh(p.Node),
+			Ineligible: fitness.Obstacle(cl, g, p.Node), Outdated: cl.Outdated(p.Node), Promised: cl.Promised(p.Node),
+			OutOfService: n.OutOfService != "", Async: slices.Contains(g.Config.Async, p.Node),
 		})
 	}
 	return s

@@ -55,7 +55,7 @@ func (p *preemptor) tend(now time.Duration) {
 	for _, g := range p.groups.all {
 		s := &g.failback
 		if g.protected() && g.o.Weighted { // a check's initial state ends without an event
-			p.groups.changed = s.weigh(now, g, g.unfit.IsZero()) || p.groups.changed
+			p.groups.changed = s.weigh(now, g, g.ineligible.IsZero()) || p.groups.changed
 		}
 		if !g.protected() || !g.o.Preempt || s.moving {
 			continue
@@ -64,7 +64,7 @@ func (p *preemptor) tend(now time.Duration) {
 		if _, renews := f.Ranks[cl.Self]; renews {
 			f.Ranks[cl.Self] = s.rank // it is fresher than the ledger's
 		}
-		if !g.unfit.IsZero() || !p.session.Registered() || p.reload.ending() {
+		if !g.ineligible.IsZero() || !p.session.Registered() || p.reload.ending() {
 			delete(f.Ranks, cl.Self)
 		}
 		var move operator.Failback

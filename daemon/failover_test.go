@@ -74,8 +74,8 @@ func TestOnlyAFaultIsAFailover(t *testing.T) {
 			c.want("error", err, nil)
 		}},
 		"a standby": {api.ChangePlanned, func(c *cluster, _ *service) {
-			request := api.StandbyRequest{Node: "db1", On: true, Operator: "ann", Reason: "new disks"}
-			c.want("error", c.machine["db2"].running.Standby(c.t.Context(), request), nil)
+			request := api.OutOfServiceRequest{Node: "db1", On: true, Operator: "ann", Reason: "new disks"}
+			c.want("error", c.machine["db2"].running.OutOfService(c.t.Context(), request), nil)
 		}},
 		"a stop of all daemons that ends the quorum": {api.ChangePlanned, func(c *cluster, _ *service) {
 			c.mustStop("db2")
@@ -130,7 +130,7 @@ func TestABlockedFailoverKeepsItsStartAndCause(t *testing.T) {
 				up := c.await("db2 binds db", time.Minute)
 				got := c.lastChange("db2", 2)
 				if c.want("at least", got.Partial, name == "a reboot"); !got.Partial {
-					c.about("down", got.DownMS, up-crashed, beat+commits)
+					c.about("down", got.DownMS, up-crashed, renewal+commits)
 					c.about("wait", got.WaitMS, takeover, commits)
 				}
 				c.want("cause", got.Why, "db1 stopped responding")

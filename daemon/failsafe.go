@@ -26,15 +26,15 @@ type failsafe struct {
 	stepper *stepper
 
 	// This is its own state.
-	logged      claim.FailsafeView
-	loggedBeats map[string]uint64 // by holder: the last beat before its newest hold
+	logged         claim.FailsafeView
+	loggedRenewals map[string]uint64 // by holder: the last beat before its newest hold
 }
 
-// heirsOf names the other members that may take this node's protected groups, unless failsafe is off.
-func heirsOf(o *Options, groups *groupTable, r arbiter.Record) arbiter.Heirs {
+// successorsOf names the other members that may take this node's protected groups, unless failsafe is off.
+func successorsOf(o *Options, groups *groupTable, r arbiter.Record) arbiter.Successors {
 	var names []string
 	for _, g := range o.Groups {
-		if o.AskHeir == nil || !g.Member || g.Protection == arbiter.ProtectVRRP {
+		if o.AskSuccessor == nil || !g.Member || g.Protection == arbiter.ProtectVRRP {
 			continue
 		}
 		name := cmp.Or(g.Reads, g.Name)
@@ -47,7 +47,7 @@ func heirsOf(o *Options, groups *groupTable, r arbiter.Record) arbiter.Heirs {
 			}
 		}
 	}
-	return arbiter.HeirsNamed(names...)
+	return arbiter.SuccessorsNamed(names...)
 }
 
 // wake is when the next request may be due.
@@ -76,7 +76,7 @@ func (fs *failsafe) tend(now time.Duration) {
 		fs.mailbox.Go(func(ctx context.Context) {
 			ctx, cancel := context.WithTimeout(ctx, fs.o.TTL)
 			defer cancel()
-			answer, err := fs.o.AskHeir(ctx, a.Node, a.Request)
+			answer, err := fs.o.AskSuccessor(ctx, a.Node, a.Request)
 			fs.mailbox.Post(func(now time.Duration) {
 				if e, renewed := fs.ledger.Failsafe().Answered(now, a, answer, err); renewed {
 					fs.stepper.extend(now, e)
@@ -104,13 +104,13 @@ func (fs *failsafe) report(now time.Duration) {
 // reportPromise logs once in each hold that another node depends on this one.
 func (fs *failsafe) reportPromise(now time.Duration, req claim.PromiseRequest) {
 	cl, holder := fs.ledger.Snapshot(now), req.Boot.Node
-	if fs.loggedBeats[holder] == req.Beat || cl.Known && !cl.Failsafe(holder) {
+	if fs.loggedRenewals[holder] == req.Renewals || cl.Known && !cl.Failsafe(holder) {
 		return
 	}
-	if fs.loggedBeats == nil {
-		fs.loggedBeats = map[string]uint64{}
+	if fs.loggedRenewals == nil {
+		fs.loggedRenewals = map[string]uint64{}
 	}
-	fs.loggedBeats[holder] = req.Beat
+	fs.loggedRenewals[holder] = req.Renewals
 	fs.log.Warn("another member has no quorum, and keeps its groups only while this node responds (failsafe mode); leave solevip running here", "member", holder)
 }
 
@@ -118,7 +118,7 @@ func (fs *failsafe) reportPromise(now time.Duration, req claim.PromiseRequest) {
 func (fs *failsafe) promise(now time.Duration, req claim.PromiseRequest) claim.Promise {
 	answer := claim.Promise{Boot: fs.o.Boot}
 	switch {
-	case fs.o.AskHeir == nil || fs.session == nil:
+	case fs.o.AskSuccessor == nil || fs.session == nil:
 		answer.Refusal = "failsafe is off in the member's configuration"
 	case fs.session.End() != "": // another daemon may act in its name
 		answer.Refusal = fs.session.End()

@@ -29,12 +29,12 @@ func TestDeadlineInTheFileIsNeverNearWhileTheLeaseIsRenewed(t *testing.T) {
 				t.Fatalf("%s, %v", b, err)
 			}
 			written[f.Clock] = true
-			if left := time.Duration(f.Clock) - c.clock(); left < ttl/2-beat {
+			if left := time.Duration(f.Clock) - c.clock(); left < ttl/2-renewal {
 				t.Fatalf("%v left", left)
 			}
 		}
-		if beats := int(10 * time.Second / beat); len(written) > beats/2+2 || len(written) < beats/3 {
-			t.Errorf("written %d times in %d beats", len(written), beats)
+		if renewals := int(10 * time.Second / renewal); len(written) > renewals/2+2 || len(written) < renewals/3 {
+			t.Errorf("written %d times in %d beats", len(written), renewals)
 		}
 	})
 }
@@ -47,7 +47,7 @@ func TestFilesTellWhenTheLedgerHasANewVersion(t *testing.T) {
 		c.ledger.mu.Lock()
 		c.ledger.rec.Version = arbiter.Version + 1
 		c.ledger.mu.Unlock()
-		synctest.Sleep(2 * beat)
+		synctest.Sleep(2 * renewal)
 		for name, m := range c.machine {
 			c.want("version that the file on "+name+" has", rundir.Groups(m.dir)[0].Ledger, arbiter.Version+1)
 		}

@@ -47,7 +47,7 @@ func TestASnapshotDoesNotFollowItsGroup(t *testing.T) {
 	one, two := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")
 	in := Instance{Router: vrrp.Config{VRID: 1, Priority: 100, Address: one, Addresses: []netip.Addr{two}}}
 	g := newGroup(0, Group{Name: "db", Member: true, Instances: []Instance{in}}, claim.Config{})
-	g.fit.checks = []health.Standing{{}}
+	g.fit.checks = []health.CheckState{{}}
 	g.routers[0].noteSender(two, 1)
 	s := g.snapshot(&snapshot.Cluster{})
 	g.fit.checks[0].Why = "later"

@@ -191,17 +191,17 @@ func (t *groupTable) updateSession(cl *snapshot.Cluster, s *claim.Session) (news
 			down = append(down, name)
 		}
 	}
-	unfit, served, probes := map[string]string{}, map[string]arbiter.Served{}, map[string]arbiter.Probe{}
+	ineligible, served, probes := map[string]string{}, map[string]arbiter.Served{}, map[string]arbiter.Probe{}
 	ranks := map[string]arbiter.Rank{}
 	var replicas, notes strings.Builder
 	for _, g := range t.all {
 		if g.failback.reported(g.o.Weighted) {
 			ranks[g.o.Name] = g.failback.rank
 		}
-		if g.o.Member && !g.unfit.IsZero() {
-			unfit[g.o.Name] = g.unfit.What
+		if g.o.Member && !g.ineligible.IsZero() {
+			ineligible[g.o.Name] = g.ineligible.What
 		}
-		if manager := fitness.Manager(g.unfit, g.fit.checks); manager != "" {
+		if manager := fitness.Manager(g.ineligible, g.fit.checks); manager != "" {
 			replicas.WriteString(arbiter.Replica(g.o.Name, manager))
 		}
 		if p := g.probe(); p != "" {
@@ -215,10 +215,10 @@ func (t *groupTable) updateSession(cl *snapshot.Cluster, s *claim.Session) (news
 			served[is.LedgerName] = g.served(cl, is)
 		}
 		if g.db.wanted != "" {
-			served[g.nameIn(cl.Record)+wantedSuffix] = arbiter.Served{Life: g.db.wanted}
+			served[g.nameIn(cl.Record)+wantedSuffix] = arbiter.Served{RunID: g.db.wanted}
 		}
 		if n := g.db.checkRequest; n != 0 {
-			served[g.nameIn(cl.Record)+checkSuffix] = arbiter.Served{Life: strconv.FormatUint(n, 10)}
+			served[g.nameIn(cl.Record)+checkSuffix] = arbiter.Served{RunID: strconv.FormatUint(n, 10)}
 		}
 	}
 	news = s.TellDown(arbiter.Down(down...))
@@ -229,7 +229,7 @@ func (t *groupTable) updateSession(cl *snapshot.Cluster, s *claim.Session) (news
 	news = s.TellServers(servers) || news
 	news = s.TellRanks(arbiter.Ranks(ranks)) || news
 	news = s.TellProbes(arbiter.Probes(probes)+notes.String()) || news
-	return s.TellUnfit(arbiter.Unfit(unfit)+replicas.String()) || news
+	return s.SetIneligible(arbiter.Ineligible(ineligible)+replicas.String()) || news
 }
 
 // observeOthers advances the stopwatches of the groups that this node may not hold, because their
@@ -272,7 +272,7 @@ func (t *groupTable) surveyed(now time.Duration, moved []string, unreachable map
 // wouldFence reports whether a boot holds a group that this node would take over with a fence.
 func (t *groupTable) wouldFence(holder arbiter.Boot) bool {
 	return slices.ContainsFunc(t.all, func(g *group) bool {
-		return g.protected() && g.unfit.IsZero() && g.last.Group.Holder == holder && g.last.Group.Protection == arbiter.ProtectFence
+		return g.protected() && g.ineligible.IsZero() && g.last.Group.Holder == holder && g.last.Group.Protection == arbiter.ProtectFence
 	})
 }
 

@@ -68,9 +68,9 @@ func TestAWeightMovesAVRRPGroupAndBack(t *testing.T) {
 		c.want("state", c.db("db1").Checks[0].State, "bad")
 
 		services["db1"].set(nil)
-		mended := c.now()
-		c.awaitFrom(mended, "db1 binds db", 16*time.Second) // three runs, and db1 preempts
-		c.awaitFrom(mended, "db2 unbinds db", 20*time.Second)
+		fixed := c.now()
+		c.awaitFrom(fixed, "db1 binds db", 16*time.Second) // three runs, and db1 preempts
+		c.awaitFrom(fixed, "db2 unbinds db", 20*time.Second)
 		c.want("state", c.db("db1").Checks[0].State, "good")
 	})
 }
@@ -204,7 +204,7 @@ func TestARestartedHolderKeepsTheGroupUntilItKnowsBetter(t *testing.T) {
 		c.kill("db1")
 		time.Sleep(100 * time.Millisecond)
 		c.start("db1")
-		time.Sleep(claim.Beat(ttl))
+		time.Sleep(claim.RenewInterval(ttl))
 		c.want("times that it came up", len(c.machine["db1"].kernel.history()), 1)
 		services["db1"].set(errors.New("disk is full"))
 		c.await("db2 binds db", 6*time.Second)
@@ -216,10 +216,10 @@ type slowly struct{}
 
 func (slowly) Options() health.Options { return health.Options{Name: "slow"} }
 
-func (slowly) Run(ctx context.Context, tell func(health.Standing)) {
+func (slowly) Run(ctx context.Context, tell func(health.CheckState)) {
 	select {
 	case <-time.After(10 * time.Second):
-		tell(health.Standing{Name: "slow", State: health.Good, Count: 1})
+		tell(health.CheckState{Name: "slow", State: health.Good, Count: 1})
 	case <-ctx.Done():
 	}
 	<-ctx.Done()

@@ -18,15 +18,15 @@ func Clock() time.Duration { return sysclock.Now() }
 // is a fraction: 0.01 is 1 %.
 func Slew() (float64, error) { return sysclock.Slew() }
 
-// ErrInUse is the error of [Lock] and [Alone] when another daemon holds the lock.
+// ErrInUse is the error of [Lock] and [LockName] when another daemon holds the lock.
 var ErrInUse = host.ErrInUse
 
 // Lock creates a directory if necessary, and locks it until unlock is called or the process ends.
 func Lock(dir string) (unlock func() error, err error) { return host.LockDir(dir) }
 
-// Alone makes this process the only one of a name in its network namespace, until release is called
+// LockName makes this process the only one of a name in its network namespace, until release is called
 // or the process ends. Unlike [Lock], it survives the removal of a directory.
-func Alone(name string) (release func() error, err error) { return host.LockName(name) }
+func LockName(name string) (release func() error, err error) { return host.LockName(name) }
 
 // LockMemory keeps this process from being swapped out. Child processes are not affected.
 func LockMemory() error { return host.LockMemory() }

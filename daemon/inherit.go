@@ -34,7 +34,7 @@ func (o *Options) inheritance(now time.Duration, g Group, log *slog.Logger) *cla
 	if g.Protection == arbiter.ProtectVRRP {
 		// A vrrp group's deadline is stored only in the kernel; see keepOnly. Assume one beat,
 		// because the group gets a new permit at once.
-		deadline = now + o.Margin + claim.Beat(o.TTL)
+		deadline = now + o.Margin + claim.RenewInterval(o.TTL)
 	}
 	// A challenger goes by the ttl that this process registers, which may be shorter than the
 	// former one.
@@ -123,4 +123,4 @@ func (o *Options) addressesOf(db *Database) (addresses string) {
 }
 
 // answersFor reports whether this daemon may take a former one's place: see [arbiter.Succeed].
-func (o *Options) answersFor(former arbiter.Boot) bool { return o.Alone && o.Boot.Follows(former) }
+func (o *Options) answersFor(former arbiter.Boot) bool { return o.Exclusive && o.Boot.Follows(former) }

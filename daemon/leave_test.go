@@ -162,8 +162,8 @@ func TestADaemonDoesNotLeaveWithoutALease(t *testing.T) {
 		c.unplanned = true
 		c.held()
 		c.machine["db1"].running.replica.set(silent)
-		time.Sleep(beat)
-		if err := c.leave("db1", beat, "db"); err == nil || !strings.Contains(err.Error(), "the lease of db has only") {
+		time.Sleep(renewal)
+		if err := c.leave("db1", renewal, "db"); err == nil || !strings.Contains(err.Error(), "the lease of db has only") {
 			t.Errorf("%v", err)
 		}
 		c.machine["db1"].running.replica.set(reachable)
@@ -371,7 +371,7 @@ func TestAFileThatIsGivenUpTooLateLeavesNothingUp(t *testing.T) {
 	})
 }
 
-func TestANewFileThatWorksIsInForceWithTheFirstBeat(t *testing.T) {
+func TestANewFileThatWorksIsInForceWithTheFirstRenewal(t *testing.T) {
 	story(t, func(t *testing.T, c *cluster) {
 		c.alter = func(node string, o *daemon.Options) {
 			o.Trial = node == "db1"

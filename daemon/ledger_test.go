@@ -33,7 +33,7 @@ func (l *ledger) apply(c arbiter.Command) (arbiter.Record, error) {
 	defer l.mu.Unlock()
 	next, err := arbiter.Apply(l.rec, c)
 	// The tape has a command before any daemon can act on it.
-	if _, beat := c.(arbiter.Beat); !beat {
+	if _, renewal := c.(arbiter.Renew); !renewal {
 		l.tape.add("ledger %s: %v", c.Actor(), strings.Join(strings.Fields(fmt.Sprintf("%v %v", c, err)), " "))
 	}
 	next.Index = l.rec.Index + 1
@@ -97,7 +97,7 @@ func (r *replica) slowness() time.Duration {
 	return r.delay
 }
 
-func (r *replica) looks() int {
+func (r *replica) checks() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.reads

@@ -61,7 +61,7 @@ func (ls *listener) listen() {
 	for _, g := range ls.groups.all {
 		for i := range g.fit.checks {
 			ls.mailbox.Go(func(ctx context.Context) {
-				g.o.Checks[i].Run(ctx, func(s health.Standing) {
+				g.o.Checks[i].Run(ctx, func(s health.CheckState) {
 					ls.mailbox.Post(func(now time.Duration) {
 						g.logCheck(g.fit.checks[i], s, ls.log)
 						g.fit.checks[i] = s
@@ -74,10 +74,10 @@ func (ls *listener) listen() {
 	}
 	if ls.workers.prober != nil {
 		ls.mailbox.Go(func(ctx context.Context) {
-			ls.workers.prober.Listen(ctx, func(group string, s claim.Stranger) {
+			ls.workers.prober.Listen(ctx, func(group string, s claim.AddressConflict) {
 				ls.mailbox.Post(func(now time.Duration) {
 					if g := ls.groups.byName[group]; g != nil {
-						ls.stepper.step(now, g, claim.Answered{Stranger: s})
+						ls.stepper.step(now, g, claim.Answered{AddressConflict: s})
 					}
 				})
 			})
@@ -142,7 +142,7 @@ func (ls *listener) linkChanged(now time.Duration, link Link, source netip.Addr,
 			case err == nil:
 				ls.log.Info("VRRP adverts are sent and received", "group", g.o.Name, "vrid", r.fsm.VRID(), "from", source)
 				ls.stepper.route(now, r, vrrp.Readdressed{Address: source})
-				if g.unfit.IsZero() && !ls.stepper.stopping {
+				if g.ineligible.IsZero() && !ls.stepper.stopping {
 					ls.stepper.route(now, r, vrrp.Started{})
 				}
 			case was == nil:

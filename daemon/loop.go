@@ -56,11 +56,11 @@ type eventLoop struct {
 	drains    *operator.Drains
 
 	// This is its own state.
-	standby   string // why this node is on standby, by the last delivered record
-	dangers   alert.DangerLog
-	stopBy    time.Duration // when a stop gives up waiting
-	extraStop time.Duration // the sum of the services' extra time that stopBy allows for
-	stoppedAt time.Duration // since when a stop only waits for the ledger; 0 before that
+	outOfService string // why this node is on standby, by the last delivered record
+	dangers      alert.DangerLog
+	stopBy       time.Duration // when a stop gives up waiting
+	extraStop    time.Duration // the sum of the services' extra time that stopBy allows for
+	stoppedAt    time.Duration // since when a stop only waits for the ledger; 0 before that
 }
 
 // fatalError is a cause of the daemon's end that nobody has ordered.
@@ -221,7 +221,7 @@ func (l *eventLoop) deliver(now time.Duration) {
 	seen := claim.Event(claim.Seen{Record: cl.Record})
 	l.stepper.stepSession(now, seen)
 	for _, g := range concerned {
-		if l.standby != fitness.Standby(cl.Record, l.o.Node) || g.o.Reads != "" {
+		if l.outOfService != fitness.OutOfService(cl.Record, l.o.Node) || g.o.Reads != "" {
 			l.stepper.assess(now, g)
 		}
 		l.stepper.step(now, g, seen)
@@ -229,7 +229,7 @@ func (l *eventLoop) deliver(now time.Duration) {
 		l.stepper.tendServices(now, g)
 	}
 	l.groups.observeOthers(cl, was, l.publisher)
-	l.standby = fitness.Standby(cl.Record, l.o.Node)
+	l.outOfService = fitness.OutOfService(cl.Record, l.o.Node)
 	l.power.closeForgotten(now)
 	l.notifier.CaughtUp()
 	l.watchers.wake()
@@ -288,7 +288,7 @@ func (l *eventLoop) checkOncePerSecond(now time.Duration) {
 	}
 	for _, g := range l.groups.all {
 		g.noteHolder(l.o.Node, l.nodes)
-		if g.lacksLink() || g.o.Member && (draining || g.unfit.Code == problem.NodeOnStandby) {
+		if g.lacksLink() || g.o.Member && (draining || g.ineligible.Code == problem.NodeOutOfService) {
 			l.stepper.assess(now, g)
 		}
 		l.stepper.tendDatabase(now, g)
@@ -365,7 +365,7 @@ func (l *eventLoop) mayExit(now time.Duration) bool {
 // may end the quorum. An unfinished take could then be agreed after the taker was shut down too,
 // and only a fence would free the group.
 func (l *eventLoop) voteNeeded(cl *snapshot.Cluster) bool {
-	if cl.Now >= l.stoppedAt+claim.Beat(l.o.TTL) || !slices.Contains(cl.Health.Voters, cl.Self) {
+	if cl.Now >= l.stoppedAt+claim.RenewInterval(l.o.TTL) || !slices.Contains(cl.Health.Voters, cl.Self) {
 		return false
 	}
 	mayTake := func(n snapshot.Node) bool { return !n.Arbiter && n.Name != cl.Self && cl.Renews(n.Name) }

@@ -68,7 +68,7 @@ func TestOnlyCommandsOfGroupsWaitForThoseOfOthers(t *testing.T) {
 		{999, arbiter.Take{}, 1},
 		{4000, arbiter.Take{}, 5},
 		{4000, arbiter.Release{}, 5},
-		{4000, arbiter.Beat{}, 1},
+		{4000, arbiter.Renew{}, 1},
 		{4000, arbiter.Arm{}, 1}, // the next beat waits for it
 		{4000, arbiter.Register{}, 1},
 	} {

@@ -11,8 +11,8 @@ import (
 // Observer counts what a status doesn't show: what happened, how often, and how long it took. Its
 // methods are called by several goroutines, also by the loop, so they must not block.
 type Observer interface {
-	// Beat was agreed, refused or lost.
-	Beat(outcome string, took time.Duration)
+	// Renewal was agreed, refused or lost.
+	Renewal(outcome string, took time.Duration)
 	// Hook ended: ok or failed.
 	Hook(group, stage, outcome string, took time.Duration)
 	// Fence ended: off, not-off or unknown.
@@ -21,19 +21,19 @@ type Observer interface {
 
 // The outcomes of a beat.
 const (
-	BeatAgreed  = "agreed"
-	BeatRefused = "refused"
-	BeatLost    = "lost" // no answer in time: it may have been agreed, and nobody counts on it
+	RenewalAgreed  = "agreed"
+	RenewalRefused = "refused"
+	RenewalLost    = "lost" // no answer in time: it may have been agreed, and nobody counts on it
 )
 
-func outcomeOfBeat(err error) string {
+func outcomeOfRenewal(err error) string {
 	switch {
 	case err == nil:
-		return BeatAgreed
+		return RenewalAgreed
 	case arbiter.RefusedAs(err) != "":
-		return BeatRefused
+		return RenewalRefused
 	}
-	return BeatLost
+	return RenewalLost
 }
 
 // The outcomes of a hook.
@@ -52,7 +52,7 @@ func outcomeOfHook(err error) string {
 // unobserved counts nothing.
 type unobserved struct{}
 
-func (unobserved) Beat(string, time.Duration)                  {}
+func (unobserved) Renewal(string, time.Duration)               {}
 func (unobserved) Hook(string, string, string, time.Duration)  {}
 func (unobserved) Fence(string, string, string, time.Duration) {}
 

@@ -33,7 +33,7 @@ func (pc *powerControl) step(now time.Duration) {
 	s := pc.situation(now)
 	for pc.session.Registered() && pc.perform(pc.cycler.Next(s)) {
 	}
-	pc.fencer.Tests().Answer(func(node string) (claim.Revived, bool) { return pc.cycler.Restored(s, node) })
+	pc.fencer.Tests().Answer(func(node string) (claim.PowerOnResult, bool) { return pc.cycler.Restored(s, node) })
 }
 
 // perform starts an action, and reports whether there was one.
@@ -87,14 +87,14 @@ func (pc *powerControl) closeForgotten(now time.Duration) {
 	if pc.session == nil {
 		return
 	}
-	pursued := func(open arbiter.Fence) bool {
+	isFencing := func(open arbiter.Fence) bool {
 		if open.Group == "" {
-			return slices.Contains(pc.fencer.Orders(), open.Target) || pc.cycler.Pursues(open)
+			return slices.Contains(pc.fencer.Orders(), open.Target) || pc.cycler.IsFencing(open)
 		}
 		g := pc.groups.byName[open.Group]
-		return g != nil && g.machine.Pursues(open)
+		return g != nil && g.machine.IsFencing(open)
 	}
-	for _, report := range pc.session.Forgotten(now, pursued) {
+	for _, report := range pc.session.Forgotten(now, isFencing) {
 		pc.proposer.propose(report, func(time.Duration, claim.Proposed) {})
 	}
 }

@@ -20,23 +20,23 @@ const withoutLedger = "db is up on db1; no failover is possible: db1 has no quor
 // heldByPromises has db1 hold the group while these nodes have lost the ledger for a minute. The
 // result is the daemon that db1 asks; with nil it reaches none.
 func (c *cluster) heldByPromises(lost ...string) *atomic.Pointer[daemon.Daemon] {
-	heir := &atomic.Pointer[daemon.Daemon]{}
+	successor := &atomic.Pointer[daemon.Daemon]{}
 	c.alter = func(_ string, o *daemon.Options) {
 		o.PublishEvery = ttl
-		o.AskHeir = func(ctx context.Context, _ string, r claim.PromiseRequest) (claim.Promise, error) {
-			if d := heir.Load(); d != nil {
+		o.AskSuccessor = func(ctx context.Context, _ string, r claim.PromiseRequest) (claim.Promise, error) {
+			if d := successor.Load(); d != nil {
 				return d.Promise(ctx, r)
 			}
 			return claim.Promise{}, errors.New("no route")
 		}
 	}
 	c.held()
-	heir.Store(c.machine["db2"].running.Daemon)
+	successor.Store(c.machine["db2"].running.Daemon)
 	for _, node := range lost {
 		c.machine[node].running.replica.set(silent)
 	}
 	time.Sleep(time.Minute)
-	return heir
+	return successor
 }
 
 func TestAHoldWithoutTheLedgerIsShownByBothAndNotifiedOnce(t *testing.T) {
@@ -98,7 +98,7 @@ func TestNoCommandTakesAPromisedHolderForDead(t *testing.T) {
 			d := c.machine[node].running
 			refused("confirm", d.FenceConfirm(ctx, api.ConfirmRequest{Node: "db1", Operator: "ann", Reason: "silent"}))
 			refused("confirm --former", d.FenceConfirm(ctx, api.ConfirmRequest{Node: "db1", Operator: "ann", Reason: "silent", Former: true}))
-			refused("standby", d.Standby(ctx, api.StandbyRequest{Node: "db1", On: true, Operator: "ann", Reason: "work"}))
+			refused("standby", d.OutOfService(ctx, api.OutOfServiceRequest{Node: "db1", On: true, Operator: "ann", Reason: "work"}))
 			_, err := d.Switchover(ctx, api.SwitchoverRequest{Group: "db", Force: true})
 			refused("switchover", err)
 		}

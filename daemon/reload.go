@@ -140,8 +140,8 @@ type NextConfiguration interface {
 // ErrSameAccess says that a reload would not change how the node reaches its ledger.
 var ErrSameAccess = errors.New("the ledger's addresses and credentials are unchanged")
 
-// standing is what a node depends on, and what depends on it.
-type standing struct {
+// dependencies is what a node depends on, and what depends on it.
+type dependencies struct {
 	record  arbiter.Record
 	quorum  bool
 	asking  bool     // its lease renewals are overdue, and it asks for promises
@@ -149,9 +149,9 @@ type standing struct {
 	holders []string // they depend on its promises
 }
 
-func (rl *reload) standing(now time.Duration) standing {
+func (rl *reload) dependencies(now time.Duration) dependencies {
 	cl := rl.stepper.cluster(now)
-	s := standing{record: cl.Record, quorum: cl.Health.Quorum}
+	s := dependencies{record: cl.Record, quorum: cl.Health.Quorum}
 	for _, g := range rl.groups.all {
 		s.asking = s.asking || g.protected() && g.machine.Holds() && cl.Renewal.Asking
 		if g.protected() && g.machine.View().Up && cl.Renewal.Holds {
@@ -170,7 +170,7 @@ func (rl *reload) standing(now time.Duration) standing {
 // before its first renewal. The exception is a configuration that reaches the same ledger again:
 // tryNext then returns until when that counts as known. It runs on the caller's goroutine.
 func (rl *reload) tryNext(ctx context.Context) (regainsUntil time.Duration, _ error) {
-	s, err := mailbox.Ask(ctx, rl.mailbox, rl.standing)
+	s, err := mailbox.Ask(ctx, rl.mailbox, rl.dependencies)
 	if err != nil {
 		return 0, err
 	}

@@ -120,7 +120,7 @@ func TestSwitchoverThatTimesOutIsTakenBack(t *testing.T) {
 		c.held()
 		_, err := c.switchover("db2", "db2")
 		c.says(err, "not done after 19s", "being cancelled")
-		c.await("ledger db2: move", beat)
+		c.await("ledger db2: move", renewal)
 		if next := c.ledger.record().Groups["db"].Next; next != "" {
 			t.Errorf("it may still move to %s", next)
 		}
@@ -194,7 +194,7 @@ func TestConfirm(t *testing.T) {
 			if err := confirm(c, "db1"); err != nil {
 				t.Fatal(err)
 			}
-			c.await("db2 binds db epoch 2", beat)
+			c.await("db2 binds db epoch 2", renewal)
 			f := c.status("db2").Fences[0]
 			c.want("fence", f.Evidence+", "+f.Method+", "+f.Detail, "operator-attested, operator ann, saw it burn")
 			c.want("who said so, and why", f.Operator+", "+f.Reason, "ann, saw it burn")
@@ -503,7 +503,7 @@ func TestStatusSaysWhenItCannotTell(t *testing.T) {
 		c.want("exit code", c.status("db1").ExitCode(), api.ExitCantTell)
 		c.says(errors.New(strings.Join(c.status("db1").Warnings, "; ")), "cluster.insecure", "no leader is known")
 		c.machine["db1"].running.replica.set(reachable)
-		time.Sleep(beat)
+		time.Sleep(renewal)
 	})
 }
 
@@ -656,7 +656,7 @@ func TestFenceTestDuringAFenceSaysSo(t *testing.T) {
 }
 
 // A device that proved its node off works, whatever the check before said.
-func TestFenceThatWorkedMendsThePath(t *testing.T) {
+func TestFenceThatWorkedFixesThePath(t *testing.T) {
 	story(t, func(t *testing.T, c *cluster) {
 		c.machine["db1"].bmc.set(func(b *bmc) { b.power = fence.PowerUnknown })
 		c.held()
@@ -689,13 +689,13 @@ type switchable struct {
 	writable atomic.Bool
 }
 
-func (s *switchable) Look(context.Context) dbstate.State {
-	return dbstate.State{Up: true, Life: "life", Writable: s.writable.Load()}
+func (s *switchable) Check(context.Context) dbstate.State {
+	return dbstate.State{Up: true, RunID: "life", Writable: s.writable.Load()}
 }
-func (s *switchable) Complete(ctx context.Context) (dbstate.State, error) { return s.Look(ctx), nil }
-func (s *switchable) Open(context.Context, bool) error                    { s.writable.Store(true); return nil }
-func (s *switchable) Close(context.Context, bool) error                   { s.writable.Store(false); return nil }
-func (s *switchable) Follow(context.Context, dbstate.Peer, bool) error    { return nil }
+func (s *switchable) CatchUp(ctx context.Context) (dbstate.State, error) { return s.Check(ctx), nil }
+func (s *switchable) Promote(context.Context, bool) error                { s.writable.Store(true); return nil }
+func (s *switchable) Demote(context.Context, bool) error                 { s.writable.Store(false); return nil }
+func (s *switchable) Follow(context.Context, dbstate.Peer, bool) error   { return nil }
 
 func (s *switchable) CommitHeartbeat(context.Context, dbstate.Heartbeat) (string, error) {
 	return "", errors.ErrUnsupported
@@ -716,10 +716,10 @@ func (s *switchable) AwaitExit(context.Context) error { return errors.ErrUnsuppo
 func (s *switchable) TestDisks(context.Context) error { return nil }
 func (s *switchable) Drain(context.Context) error     { return nil }
 
-// entrust says on db2 that a node has the data, or forgets the database.
-func (c *cluster) entrust(to string) {
+// acceptLoss says on db2 that a node has the data, or forgets the database.
+func (c *cluster) acceptLoss(to string) {
 	c.t.Helper()
-	if err := c.machine["db2"].running.Entrust(c.t.Context(), api.EntrustRequest{Group: "db", To: to, Operator: "ann", Reason: "test"}); err != nil {
+	if err := c.machine["db2"].running.AcceptLoss(c.t.Context(), api.AcceptLossRequest{Group: "db", To: to, Operator: "ann", Reason: "test"}); err != nil {
 		c.t.Fatal(err)
 	}
 	time.Sleep(3 * takeover)
@@ -736,7 +736,7 @@ func (c *cluster) detached(on string) map[string]*switchable {
 	}
 	c.start("db1", "db2")
 	time.Sleep(3 * takeover)
-	c.entrust("db1")
+	c.acceptLoss("db1")
 	if err := c.machine[on].running.Detach(c.t.Context(), api.DetachRequest{Group: "db", Operator: "ann"}); err != nil {
 		c.t.Fatal(err)
 	}
@@ -750,14 +750,14 @@ func TestADaemonWithoutAQuorumClosesOnlyAnAttachedServer(t *testing.T) {
 			story(t, func(t *testing.T, c *cluster) {
 				servers := c.detached("db1")
 				if attached {
-					c.entrust("")
-					c.entrust("db1")
+					c.acceptLoss("")
+					c.acceptLoss("db1")
 				}
 				c.want("open", servers["db1"].writable.Load(), true)
 				c.kill("db1")
-				writer := &switchable{} // the killed daemon goes on with the other one
-				writer.writable.Store(true)
-				servers["db1"] = writer
+				primary := &switchable{} // the killed daemon goes on with the other one
+				primary.writable.Store(true)
+				servers["db1"] = primary
 				withServers := c.alter
 				c.alter = func(node string, o *daemon.Options) {
 					withServers(node, o)
@@ -765,7 +765,7 @@ func TestADaemonWithoutAQuorumClosesOnlyAnAttachedServer(t *testing.T) {
 				}
 				c.start("db1")
 				time.Sleep(ttl)
-				c.want("open without a lease", writer.writable.Load(), !attached)
+				c.want("open without a lease", primary.writable.Load(), !attached)
 				c.want("advice to run db init", strings.Contains(strings.Join(c.status("db1").Warnings, "\n"), "not set up"), false)
 				c.kill("db1")
 			})

@@ -110,8 +110,8 @@ func (sv *services) update(is runner.State) (strays []string) {
 // peer doesn't probe an item that only this node's file has.
 func otherServices(cl *snapshot.Cluster, settings map[string]string, group string, peers []string) string {
 	for _, node := range peers {
-		lives := !cl.Silent(node) || cl.Outdated(node) || cl.ReconnectsFor(node) > 0
-		if n := cl.Record.Nodes[node]; !n.Fenced && lives && !confdiff.Agrees(settings, n.Shared, "groups."+group+".services") {
+		alive := !cl.Silent(node) || cl.Outdated(node) || cl.ReconnectsFor(node) > 0
+		if n := cl.Record.Nodes[node]; !n.Fenced && alive && !confdiff.Agrees(settings, n.Shared, "groups."+group+".services") {
 			return node
 		}
 	}

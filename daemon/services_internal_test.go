@@ -21,7 +21,7 @@ func TestWithoutLedgerAPeersOtherServicesStillCount(t *testing.T) {
 		t.Error("an item that the peer doesn't probe would start in an outage of the ledger")
 	}
 	for range 10 {
-		snapshottest.Beat(cl, cl.Now+time.Second, "db1")
+		snapshottest.Renew(cl, cl.Now+time.Second, "db1")
 	}
 	if differs() {
 		t.Error("a peer that is silent in a working ledger holds the item up")

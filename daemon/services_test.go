@@ -41,7 +41,7 @@ func (u unit) set(verb string, runs bool) error {
 	return nil
 }
 
-func (u unit) Look(context.Context, items.State) items.Result {
+func (u unit) Inspect(context.Context, items.State) items.Result {
 	if _, blind := u.runs.Load(u.node + " can't see " + u.name); blind {
 		return items.Result{State: items.Unknown, Why: "a typo"}
 	}
@@ -53,7 +53,7 @@ func (u unit) Look(context.Context, items.State) items.Result {
 
 // withUnits gives the group a unit on each side of the addresses. change may edit the file further.
 func (c *cluster) withUnits(change func(*daemon.Options)) *sync.Map {
-	runs, timing := &sync.Map{}, items.Timing{Start: time.Second, Stop: time.Second, Look: time.Second, Interval: 2 * time.Second, Restarts: 1}
+	runs, timing := &sync.Map{}, items.Timing{Start: time.Second, Stop: time.Second, Inspect: time.Second, Interval: 2 * time.Second, Restarts: 1}
 	c.alter = func(node string, o *daemon.Options) {
 		p := o.Kernel.(*process)
 		o.Item = func(_ items.Env, s items.Spec) items.Item { return unit{c.tape, p, runs, node, s.Name} }
@@ -121,17 +121,17 @@ func TestAMoveWhoseStopCannotBeProvedNeedsForce(t *testing.T) {
 		c.held()
 		runs.Store("db1 can't see upper", true)
 		time.Sleep(5 * time.Second)
-		standby := func(on, node string, enter bool) error {
-			return c.machine[on].running.Standby(t.Context(), api.StandbyRequest{Node: node, On: enter, Operator: "ann"})
+		outOfService := func(on, node string, enter bool) error {
+			return c.machine[on].running.OutOfService(t.Context(), api.OutOfServiceRequest{Node: node, On: enter, Operator: "ann"})
 		}
 		for _, on := range []string{"db1", "db2"} {
 			_, err := c.switchover(on, "db2")
 			c.says(err, "the status check of upper fails on db1 (a typo)", "db1 would be fenced", "solevip switchover db --force")
-			c.says(standby(on, "db1", true), "db1 would be fenced")
+			c.says(outOfService(on, "db1", true), "db1 would be fenced")
 			_, err = c.switchover(on, "db1")
 			c.want("a switchover to the holder", err, nil)
 		}
-		c.want("the backup's standby", errors.Join(standby("db1", "db2", true), standby("db1", "db2", false)), nil)
+		c.want("the backup's standby", errors.Join(outOfService("db1", "db2", true), outOfService("db1", "db2", false)), nil)
 		time.Sleep(time.Minute)
 		c.want("stops", c.tape.count("db1 stops"), 0)
 

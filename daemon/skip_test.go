@@ -6,7 +6,7 @@ import (
 )
 
 // A backup skips the records that bring only beats. When it wakes, it must go by the newest one.
-func TestABackupThatSkippedBeatsKnowsThatTheHolderRenews(t *testing.T) {
+func TestABackupThatSkippedRenewalsKnowsThatTheHolderRenews(t *testing.T) {
 	story(t, func(t *testing.T, c *cluster) {
 		c.held()
 		c.machine["db2"].running.replica.slow(time.Hour) // no answer to a beat of its own brings it a record

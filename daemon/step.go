@@ -77,7 +77,7 @@ func (s *stepper) startGroup(now time.Duration, g *group) {
 	}
 	s.inheritHooks(now, g)
 	s.assess(now, g)
-	if g.unfit.IsZero() {
+	if g.ineligible.IsZero() {
 		s.routeAll(now, g, vrrp.Started{})
 	}
 	if in := g.inherited(); in != nil {
@@ -108,8 +108,8 @@ func (s *stepper) stepSession(now time.Duration, e claim.Event) {
 	was := s.session.End()
 	for _, a := range s.session.Step(now, e) {
 		s.proposer.propose(a.(claim.Propose).Command, func(now time.Duration, p claim.Proposed) {
-			if _, beat := p.Command.(arbiter.Beat); beat {
-				s.o.Observer.Beat(outcomeOfBeat(p.Err), now-p.Sent)
+			if _, renewal := p.Command.(arbiter.Renew); renewal {
+				s.o.Observer.Renewal(outcomeOfRenewal(p.Err), now-p.Sent)
 			}
 			switch release, late := p.Command.(arbiter.Release); {
 			case p.Err != nil:
@@ -150,7 +150,7 @@ func (s *stepper) renewed(now time.Duration, p claim.Proposed) {
 		s.log.Info("registered with the cluster", "boot", r.Boot.String())
 	}
 	renewal := claim.Renewed{Sent: p.Sent, Record: p.Record}
-	s.session.TellHeirs(s.ledger.Failsafe().RenewedFor(renewal, heirsOf(s.o, s.groups, p.Record)))
+	s.session.SetSuccessors(s.ledger.Failsafe().RenewedFor(renewal, successorsOf(s.o, s.groups, p.Record)))
 	s.extend(now, renewal)
 }
 
@@ -215,7 +215,7 @@ func (s *stepper) step(now time.Duration, g *group, events ...claim.Event) {
 		r.logUnheard(cl, s.log)
 	}
 	if !s.stopping && !g.leftover { // a stopping daemon notifies only of its stop
-		s.notifier.Stepped(cl, g.o.Name, &g.last, g.unfit, func() []snapshot.Router { return g.routerSnapshots(now) })
+		s.notifier.Stepped(cl, g.o.Name, &g.last, g.ineligible, func() []snapshot.Router { return g.routerSnapshots(now) })
 	}
 	s.notifier.Changed(g.o.Name, ended)
 }
@@ -235,24 +235,24 @@ func (s *stepper) assess(now time.Duration, g *group) {
 			s.route(now, r, vrrp.Reprioritised{Priority: p})
 		}
 	}
-	unfit := fitness.Assess(cl, facts)
-	weighed := g.protected() && g.failback.weigh(now, g, unfit.IsZero())
-	s.groups.changed = s.groups.changed || weighed || unfit.What != g.unfit.What
+	ineligible := fitness.Assess(cl, facts)
+	weighed := g.protected() && g.failback.weigh(now, g, ineligible.IsZero())
+	s.groups.changed = s.groups.changed || weighed || ineligible.What != g.ineligible.What
 	switch {
 	case s.stopping:
-	case !unfit.IsZero() && g.unfit.What != unfit.What:
-		g.unfit = unfit
+	case !ineligible.IsZero() && g.ineligible.What != ineligible.What:
+		g.ineligible = ineligible
 		s.routeAll(now, g, vrrp.Stopped{}) // an orderly hand-over, as at a stop
-		s.step(now, g, claim.Wanted{Cause: unfit})
-	case unfit.IsZero():
+		s.step(now, g, claim.Wanted{Cause: ineligible})
+	case ineligible.IsZero():
 		g.fit.wasFit = true
-		if g.unfit.IsZero() {
+		if g.ineligible.IsZero() {
 			return
 		}
-		if g.unfit.Code != problem.ReasonChecksPending {
+		if g.ineligible.Code != problem.ReasonChecksPending {
 			s.log.Info("this node is healthy again, and is no longer excluded from failover", "group", g.o.Name)
 		}
-		g.unfit, g.db.awaitsPartner = api.Problem{}, false
+		g.ineligible, g.db.awaitsStandby = api.Problem{}, false
 		s.step(now, g, g.rejoinEvents(now, !whyEnded(s.session).IsZero())...)
 		for _, r := range g.routers {
 			if !r.deaf && r.linkErr == nil {
@@ -312,7 +312,7 @@ func (s *stepper) othersServe(cl *snapshot.Cluster, g *group) bool {
 	if !g.protected() {
 		return g.advertised(cl.Now, g.services.rest.since)
 	}
-	if holder := g.last.Group.Holder.Node; cl.Record.Up(g.o.Name) && !cl.Silent(holder) && cl.Record.Nodes[holder].WhyUnfit(g.o.Name) == "" {
+	if holder := g.last.Group.Holder.Node; cl.Record.Up(g.o.Name) && !cl.Silent(holder) && cl.Record.Nodes[holder].WhyIneligible(g.o.Name) == "" {
 		return true
 	}
 	failures := s.failures.Snapshot(cl)
@@ -331,12 +331,12 @@ func (s *stepper) tendDatabase(now time.Duration, g *group) {
 	g.db.proof.Note(now, facts)
 	_, stalled := g.db.proof.Stalled()
 	// A server that refuses only solevip's account may well serve its clients.
-	stalled = stalled && entry.Data.Writer != "" && !facts.Side(entry.Holder.Node).LockedOut
+	stalled = stalled && entry.Data.Primary != "" && !facts.Side(entry.Holder.Node).LockedOut
 	g.stopwatch.Stalls(now, stalled, stalled && facts.Side(entry.Holder.Node).Up)
 	if g.keeper == nil {
 		return
 	}
-	if r := is.Server.Report; r.Serves && entry.Data.Writer == cl.Self && !entry.Data.IsDetached() {
+	if r := is.Server.Report; r.Serves && entry.Data.Primary == cl.Self && !entry.Data.IsDetached() {
 		crashed := !r.Up && r.Process == dbstate.ProcessGone && !r.Stop.Ordered
 		s.notifier.Changed(g.o.Name, s.publisher.Restarted(cl, &g.stopwatch, g.o.Name, crashed, r.Up && r.Writable))
 	}
@@ -345,9 +345,9 @@ func (s *stepper) tendDatabase(now time.Duration, g *group) {
 	g.saveWait(s.o.RunDir, s.log)
 	status.TrackServer(&g.db.tracker, cl, is, g.keeper.Report())
 	s.groups.changed = true // its facts may have changed
-	if r := g.keeper.Report(); r.Life != g.db.incarnation {
-		g.db.incarnation = r.Life
-		s.step(now, g, claim.Served{Life: r.Life})
+	if r := g.keeper.Report(); r.RunID != g.db.incarnation {
+		g.db.incarnation = r.RunID
+		s.step(now, g, claim.Served{RunID: r.RunID})
 	}
 	if start, _ := g.machine.Failures(); start.Step == problem.StepOpen && status.DatabaseCase(cl, is).Replicates(cl.Self) {
 		s.step(now, g, claim.Replicating{})
@@ -361,7 +361,7 @@ func (s *stepper) forceClaim(now time.Duration, name string, limit time.Duration
 	if g == nil || !g.snapshot(s.cluster(now)).HeldOffByConflict() {
 		return false
 	}
-	s.log.Warn("an operator forces the takeover although another host has the VIP", "group", name, "strangers", fmt.Sprint(g.machine.Strangers()))
+	s.log.Warn("an operator forces the takeover although another host has the VIP", "group", name, "strangers", fmt.Sprint(g.machine.AddressConflicts()))
 	s.step(now, g, claim.Insisted{Until: now + limit})
 	return true
 }

@@ -19,7 +19,7 @@ type busy struct {
 	done  []string
 }
 
-func (b *busy) Look(context.Context) dbstate.State {
+func (b *busy) Check(context.Context) dbstate.State {
 	if time.Now().Before(b.until) {
 		time.Sleep(time.Second)
 		return dbstate.State{}
@@ -27,17 +27,17 @@ func (b *busy) Look(context.Context) dbstate.State {
 	return b.state
 }
 
-func (b *busy) Complete(context.Context) (dbstate.State, error) {
+func (b *busy) CatchUp(context.Context) (dbstate.State, error) {
 	b.done = append(b.done, "complete")
 	return b.state, nil
 }
 
-func (b *busy) Open(context.Context, bool) error {
+func (b *busy) Promote(context.Context, bool) error {
 	b.done = append(b.done, "open")
 	return nil
 }
 
-func TestADetachDoesNotCloseABusyWriter(t *testing.T) {
+func TestADetachDoesNotCloseABusyPrimary(t *testing.T) {
 	for name, row := range map[string]struct {
 		silent time.Duration
 		state  dbstate.State
@@ -52,7 +52,7 @@ func TestADetachDoesNotCloseABusyWriter(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				began := time.Now()
 				s := &busy{until: began.Add(row.silent), state: row.state}
-				if err := OpenStep(s).Do(t.Context()); (err != nil) != row.fails || time.Since(began) > answerWithin+time.Second {
+				if err := PromoteStep(s).Do(t.Context()); (err != nil) != row.fails || time.Since(began) > answerWithin+time.Second {
 					t.Errorf("after %v: %v", time.Since(began), err)
 				}
 				want(t, s.done, row.done...)
@@ -61,7 +61,7 @@ func TestADetachDoesNotCloseABusyWriter(t *testing.T) {
 	}
 }
 
-func TestAWriterThatMissesALookDuringAStepKeepsTheGroup(t *testing.T) {
+func TestAPrimaryThatMissesACheckDuringAStepKeepsTheGroup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := open
 		s.Writable = false
@@ -69,7 +69,7 @@ func TestAWriterThatMissesALookDuringAStepKeepsTheGroup(t *testing.T) {
 		b.Inherit(3)
 		b.server.fail("complete", errHangs)
 		want(t, b.after(time.Second/2), "server: complete")
-		b.server.missesLooks(time.Hour)
+		b.server.missesChecks(time.Hour)
 		b.after(defaultDownAfter - control.CheckEvery)
 		if why := b.Fault(); why != "" || b.Report().Up {
 			t.Errorf("before the limit the fault is %q, and the server is up: %v", why, b.Report().Up)
@@ -80,7 +80,7 @@ func TestAWriterThatMissesALookDuringAStepKeepsTheGroup(t *testing.T) {
 	})
 }
 
-func TestAPlannedMoveDoesNotKillABusyWriter(t *testing.T) {
+func TestAPlannedMoveDoesNotKillABusyPrimary(t *testing.T) {
 	patient := []string{"server: close patient=true", "server: reopen"}
 	for name, row := range map[string]struct {
 		before, silent time.Duration
@@ -101,7 +101,7 @@ func TestAPlannedMoveDoesNotKillABusyWriter(t *testing.T) {
 				b.Keeper.mu.Lock()
 				b.machine.DownAfter = row.downAfter
 				b.Keeper.mu.Unlock()
-				b.prover.missesLooks(row.silent)
+				b.prover.missesChecks(row.silent)
 				if row.silent == time.Hour {
 					b.stalls(func(*dbstate.State) {})
 				}

@@ -14,7 +14,7 @@ func (k *Keeper) check(ctx context.Context) dbstate.State {
 	ctx, cancel := context.WithTimeout(ctx, control.CheckLimit)
 	defer cancel()
 	e := control.Observed{Observe: k.send(control.CheckBegan{}).(control.Observe)}
-	s := k.o.Server.Look(ctx)
+	s := k.o.Server.Check(ctx)
 	if e.State = s; e.IsReplica(e.State) {
 		e.Reading = k.readHeartbeats(ctx, e.Primary())
 	}

@@ -20,16 +20,16 @@
 // is added on the server first, and removed in the ledger first.
 //
 // Some exported names use older words: Writer for the primary, Partner for its synchronous standby,
-// Open for promote, Close for demote, and Look for check.
+// Promote for promote, Close for demote, and Check for check.
 package database
 
 // Role is what a server that starts will be, as far as the ledger knows.
 type Role int
 
 // The roles. As a Replica the server gives up by itself what it has committed and no replica
-// acknowledged, as far as it can; as a Writer it keeps that.
+// acknowledged, as far as it can; as a Primary it keeps that.
 const (
 	Unknown Role = iota
-	Writer
+	Primary
 	Replica
 )

@@ -74,10 +74,10 @@ func (k *Keeper) demote(ctx context.Context, limit time.Duration, s *switchover)
 	return k.forceReadOnly(ctx)
 }
 
-// makeReadOnly is the only caller of [RoleChanger.Close], so that upkeep always ends first.
+// makeReadOnly is the only caller of [RoleChanger.Demote], so that upkeep always ends first.
 func (k *Keeper) makeReadOnly(ctx context.Context, patient bool) error {
 	k.endUpkeep(ctx)
-	return k.o.Server.Close(ctx, patient)
+	return k.o.Server.Demote(ctx, patient)
 }
 
 // forceReadOnly kills a server that can't be demoted. A step that is cancelled never kills.

@@ -13,14 +13,14 @@ import (
 
 func TestADeposedPrimaryLetsNoReplyOut(t *testing.T) {
 	for name, data := range map[string]arbiter.Data{
-		"its successor is alone":        {Writer: "b", Epoch: 2},
-		"its successor has a standby":   {Writer: "b", Epoch: 2, Partner: "c"},
-		"its successor is detached now": {Writer: "b", Epoch: 2, DetachedBy: "root"},
+		"its successor is alone":        {Primary: "b", Epoch: 2},
+		"its successor has a standby":   {Primary: "b", Epoch: 2, Standby: "c"},
+		"its successor is detached now": {Primary: "b", Epoch: 2, DetachedBy: "root"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			playHold(t, false, func(s holdStory) {
 				s.getsStuck()
-				s.k.Tell(dbstate.Standing{Self: "a", Taken: true, Data: data})
+				s.k.Tell(dbstate.GroupState{Self: "a", Taken: true, Data: data})
 				s.within(time.Minute)
 				if err := s.k.Demote(s.Context(), time.Second, false); err != nil {
 					s.Fatal(err)
@@ -35,15 +35,15 @@ func TestAPrimaryThatMayBeDeposedIsKilledPromptly(t *testing.T) {
 	demote := func(k *Keeper, ctx context.Context) { _ = k.Demote(ctx, time.Minute, false) }
 	for name, row := range map[string]struct {
 		unfenced, stalls, killed bool
-		g                        dbstate.Standing
+		g                        dbstate.GroupState
 		run                      func(*Keeper, context.Context)
 	}{
-		"by a new daemon without a ledger": {true, true, true, dbstate.Standing{CutOff: true}, demote},
-		"by the keeper itself":             {true, true, true, dbstate.Standing{Maintenance: true, Data: arbiter.Data{Writer: "db2", Epoch: 4}}, (*Keeper).Run},
-		"after a detach":                   {true, true, true, dbstate.Standing{Data: arbiter.Data{Writer: "db2", Epoch: 4, Former: "db1", Clean: true, Position: "1", DetachedBy: "root"}}, (*Keeper).Run},
-		"not for a long statement":         {true, false, false, dbstate.Standing{CutOff: true}, demote},
+		"by a new daemon without a ledger": {true, true, true, dbstate.GroupState{CutOff: true}, demote},
+		"by the keeper itself":             {true, true, true, dbstate.GroupState{Maintenance: true, Data: arbiter.Data{Primary: "db2", Epoch: 4}}, (*Keeper).Run},
+		"after a detach":                   {true, true, true, dbstate.GroupState{Data: arbiter.Data{Primary: "db2", Epoch: 4, Former: "db1", Clean: true, Position: "1", DetachedBy: "root"}}, (*Keeper).Run},
+		"not for a long statement":         {true, false, false, dbstate.GroupState{CutOff: true}, demote},
 		"not while it has the lease":       {true, true, false, serving, demote},
-		"not where a fence comes first":    {false, true, false, dbstate.Standing{CutOff: true}, demote},
+		"not where a fence comes first":    {false, true, false, dbstate.GroupState{CutOff: true}, demote},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

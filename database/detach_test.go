@@ -9,25 +9,25 @@ import (
 	"github.com/solevip/solevip/database/dbstate"
 )
 
-func detached(writer string) dbstate.Standing {
-	return dbstate.Standing{Self: "db1", Members: []dbstate.Member{one, two}, Epoch: 3, Holds: true, Data: arbiter.Data{Writer: writer, Epoch: 3, DetachedBy: "ann"}}
+func detached(primary string) dbstate.GroupState {
+	return dbstate.GroupState{Self: "db1", Members: []dbstate.Member{one, two}, Epoch: 3, Holds: true, Data: arbiter.Data{Primary: primary, Epoch: 3, DetachedBy: "ann"}}
 }
 
 func TestADetachedServerIsLeftAlone(t *testing.T) {
 	for name, row := range map[string]struct {
-		writer string
-		state  dbstate.State
-		done   []string
+		primary string
+		state   dbstate.State
+		done    []string
 	}{
 		"the writer's wait ends":           {"db1", open, []string{"server: unpair"}},
-		"a closed writer is not opened":    {"db1", dbstate.State{Up: true, Life: "life1"}, nil},
+		"a closed writer is not opened":    {"db1", dbstate.State{Up: true, RunID: "life1"}, nil},
 		"a server that is down stays down": {"db1", dbstate.State{}, nil},
-		"a replica is not re-pointed":      {"db2", dbstate.State{Up: true, Life: "life1"}, nil},
+		"a replica is not re-pointed":      {"db2", dbstate.State{Up: true, RunID: "life1"}, nil},
 		"a writable one is not closed":     {"db2", open, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := newBench(t, 5*time.Second, row.state, detached(row.writer))
+				b := newBench(t, 5*time.Second, row.state, detached(row.primary))
 				want(t, b.after(time.Minute), row.done...)
 				if err := b.Promote(t.Context(), 3); err != nil {
 					t.Error(err)
@@ -44,10 +44,10 @@ func TestADetachedServerIsLeftAlone(t *testing.T) {
 	}
 }
 
-func TestAWriterThatIsAttachedAgainStaysOpen(t *testing.T) {
+func TestAPrimaryThatIsAttachedAgainStaysOpen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := detached("db1")
-		b := newBench(t, 5*time.Second, dbstate.State{Up: true, Writable: true, Life: "life1"}, g)
+		b := newBench(t, 5*time.Second, dbstate.State{Up: true, Writable: true, RunID: "life1"}, g)
 		if err := b.Promote(t.Context(), 3); err != nil {
 			t.Fatal(err)
 		}

@@ -19,7 +19,7 @@ import (
 // But commands such as db init and db leave run beside it, each with a driver of its own.
 //
 // Errors, problems and log lines must contain no password, and no row or statement of a client.
-// Such quotes belong in [dbstate.Problem.Private] and [Extra.Rows].
+// Such quotes belong in [dbstate.Problem.Private] and [Errant.Rows].
 type Driver interface {
 	Probe
 	Process
@@ -59,10 +59,10 @@ type Lifecycle interface {
 // Probe only reads. Its methods may run at any time, beside any step.
 // Only a connection pool may briefly raise max_connections for it, to log in on a full server.
 type Probe interface {
-	// Look returns the server's role, replication state and problems within a second. For a server
+	// Check returns the server's role, replication state and problems within a second. For a server
 	// that hangs or is down it returns Up false, with a problem that says why. On a primary it
 	// also reports who acknowledges commits, and which tasks are due.
-	Look(ctx context.Context) dbstate.State
+	Check(ctx context.Context) dbstate.State
 	// Progress reports cheaply whether commits wait for the synchronous standby. It is called
 	// several times a second on the primary, and never beside itself.
 	Progress(ctx context.Context) (Progress, error)
@@ -119,40 +119,40 @@ type Process interface {
 	TestDisks(ctx context.Context) error
 }
 
-// RoleChanger promotes and demotes. A failover calls Complete, and then Open. A switchover calls
-// WatchPartner, which is no step, then Drain, and then Close with patient. Reopen takes both back.
-// CommitHeartbeat may run beside any step except Complete, Drain, Close and Replace.
+// RoleChanger promotes and demotes. A failover calls CatchUp, and then Promote. A switchover calls
+// OpenStandbyWatch, which is no step, then Drain, and then Demote with patient. Reopen takes both back.
+// CommitHeartbeat may run beside any step except CatchUp, Drain, Demote and Replace.
 type RoleChanger interface {
-	// Complete stops receiving and applies all of the log that was received, also before a restart
+	// CatchUp stops receiving and applies all of the log that was received, also before a restart
 	// of the server. It fails rather than skip a transaction. It first demotes a writable server.
 	// Afterwards the server is up and read-only, and the result is its state at that moment. It
 	// acknowledges nothing until the next Follow, even after a restart. A source that still writes,
 	// or hangs, must not keep it waiting.
-	Complete(ctx context.Context) (dbstate.State, error)
-	// Open promotes the server. With wait, a commit ends only when a replica has it.
-	Open(ctx context.Context, wait bool) error
-	// WatchPartner connects to the standby, so that the caller can wait until it has caught up.
-	WatchPartner(ctx context.Context, partner dbstate.Peer) (PartnerWatch, error)
-	// Flush writes dirty pages before a switchover, so that Close takes less time. It may take
+	CatchUp(ctx context.Context) (dbstate.State, error)
+	// Promote promotes the server. With wait, a commit ends only when a replica has it.
+	Promote(ctx context.Context, wait bool) error
+	// OpenStandbyWatch connects to the standby, so that the caller can wait until it has caught up.
+	OpenStandbyWatch(ctx context.Context, standby dbstate.Peer) (StandbyWatch, error)
+	// Flush writes dirty pages before a switchover, so that Demote takes less time. It may take
 	// minutes, beside any step. The switchover goes on if it fails.
 	Flush(ctx context.Context) error
 	// Drain makes new transactions read-only, and waits for those that have written. It aborts
-	// none. A client may be able to override it, so only Close ends all writes.
+	// none. A client may be able to override it, so only Demote ends all writes.
 	// If ctx ends first, the error is that of [Work.Holds].
 	Drain(ctx context.Context) error
-	// Close sets the server read-only or shuts it down, and ends all sessions that could write.
+	// Demote sets the server read-only or shuts it down, and ends all sessions that could write.
 	// Afterwards no commit is acknowledged, not even one that waited for the standby.
 	//
-	// If that fails before ctx expires, Close kills the server; an error then means that it may
+	// If that fails before ctx expires, Demote kills the server; an error then means that it may
 	// still run. A cancelled ctx kills nothing. With patient, running writes may finish, nothing is
 	// killed, and an error means that the server is not demoted.
-	Close(ctx context.Context, patient bool) error
-	// Reopen undoes Drain and Close, unless the server has ended since.
-	Reopen(ctx context.Context) error
-	// StepDown is called on the old primary once no Reopen can follow. It may start work that
+	Demote(ctx context.Context, patient bool) error
+	// UndoDemote undoes Drain and Demote, unless the server has ended since.
+	UndoDemote(ctx context.Context) error
+	// StepDown is called on the old primary once no UndoDemote can follow. It may start work that
 	// shortens the next Follow, and doesn't wait for it.
 	StepDown(ctx context.Context)
-	// PrepareSwap is called on the successor after Complete, so that a replica with all of its log
+	// PrepareSwap is called on the successor after CatchUp, so that a replica with all of its log
 	// can connect at once. The switchover goes on if it fails.
 	PrepareSwap(ctx context.Context) error
 	// PrepareStop demotes or kills the server before systemd stops it, through db leave.
@@ -166,10 +166,10 @@ type RoleChanger interface {
 // Replication connects the members, and controls who acknowledges commits.
 type Replication interface {
 	// Expect passes on the members and the synchronous standby that the ledger names. The daemon
-	// calls it soon after its start and after each change, so a Look may come first. Commands never
+	// calls it soon after its start and after each change, so a Check may come first. Commands never
 	// call it. It returns at once.
 	Expect(dbstate.Expected)
-	// Follow makes the server a read-only replica of the primary. With partner it acknowledges what
+	// Follow makes the server a read-only replica of the primary. With standby it acknowledges what
 	// it receives. Follow first demotes a writable server. It may remove commits that the
 	// primary lacks only if they provably waited in vain for the standby, and must save them first.
 	// With any other errant transaction it keeps the data, and returns a [*Extra].
@@ -177,25 +177,25 @@ type Replication interface {
 	// A crash of the server during Follow must not make it skip a commit that the primary has.
 	//
 	// Follow also compares a replica that is connected already, and leaves a healthy one as it is.
-	// With an Extra it stops the receiver, unless that is acknowledging to this primary and partner
+	// With an Errant it stops the receiver, unless that is acknowledging to this primary and standby
 	// is set.
-	Follow(ctx context.Context, writer dbstate.Peer, partner bool) error
-	// Pair makes replication to one standby synchronous, without a timeout. It returns when that
-	// standby has all earlier commits. While the standby is far behind, Pair fails and no commit
+	Follow(ctx context.Context, primary dbstate.Peer, standby bool) error
+	// EnableSync makes replication to one standby synchronous, without a timeout. It returns when that
+	// standby has all earlier commits. While the standby is far behind, EnableSync fails and no commit
 	// waits. After any other error, commits may or may not wait. [ErrNotInForce] asks the
 	// keeper to leave the setting in place, and to try again. [ErrNotLogged] says that
 	// the test write is missing from the log, after which no replica is trusted.
-	Pair(ctx context.Context, partner dbstate.Peer) error
-	// Unpair makes replication asynchronous, which also releases the commits that wait now.
-	Unpair(ctx context.Context) error
+	EnableSync(ctx context.Context, standby dbstate.Peer) error
+	// DisableSync makes replication asynchronous, which also releases the commits that wait now.
+	DisableSync(ctx context.Context) error
 	// Admit lets another member log in to the replication account from the address seen. It may be
 	// called at any time; [account.Store.Admit] does most of the work.
 	Admit(ctx context.Context, node string, seen netip.Addr, m account.Message) (account.Message, error)
-	// Mend corrects the problems that Look marked as Mendable. It loses nothing, and doesn't
+	// Fix corrects the problems that Check marked as Fixable. It loses nothing, and doesn't
 	// restart the server. While replication is synchronous, it releases no waiting commit.
-	Mend(ctx context.Context) error
+	Fix(ctx context.Context) error
 	// Upkeep performs one task, beside other tasks, heartbeats and steps. It checks the task's
-	// condition again. The keeper ends all tasks before Complete and Close.
+	// condition again. The keeper ends all tasks before CatchUp and Demote.
 	Upkeep(ctx context.Context, task dbstate.Task) error
 }
 
@@ -213,9 +213,9 @@ type Seeder interface {
 	// IsTail reports whether all errant transactions continue the old primary's log after fork. A
 	// third member has such a tail after it applied commits that the standby never received. IsTail
 	// is false where Follow removes them.
-	IsTail(extra Extra, fork string) bool
+	IsTail(errant Errant, fork string) bool
 	// Renew is Replace for a server with such a tail. It also saves the tail beside the data.
-	Renew(ctx context.Context, from io.Reader, extra Extra, fork string) error
+	Renew(ctx context.Context, from io.Reader, errant Errant, fork string) error
 	// CheckReplace returns the data directory, or the setting of this server for which Replace and
 	// Restore would refuse. It is no step.
 	CheckReplace(ctx context.Context) (dataDir string, err error)
@@ -264,5 +264,5 @@ type Installer interface {
 	PlanListening(ctx context.Context, addresses []string) ([]Step, error)
 	// Detach lists the steps that make the server independent of solevip, without a restart.
 	// Afterwards only the primary accepts writes, also after a restart, and no commit waits.
-	Detach(ctx context.Context, writer bool) ([]Step, error)
+	Detach(ctx context.Context, primary bool) ([]Step, error)
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/solevip/solevip/internal/private"
 )
 
-// Extra describes errant transactions: this server has committed them, and the primary lacks them.
-type Extra struct {
+// Errant describes errant transactions: this server has committed them, and the primary lacks them.
+type Errant struct {
 	Positions string // in the server's notation
 	Detail    string // how many, and in which tables; everybody may read it
 	// Rows are the first of their rows or statements.
@@ -21,7 +21,7 @@ type Extra struct {
 	Unacknowledged bool
 }
 
-func (e *Extra) Error() string {
+func (e *Errant) Error() string {
 	return fmt.Sprintf("the server has errant transactions (%s): %s", e.Positions, e.Detail)
 }
 
@@ -53,8 +53,8 @@ func outcome(err error) control.Outcome {
 	return out
 }
 
-func errantIn(err error) *Extra {
-	errant, _ := errors.AsType[*Extra](err)
+func errantIn(err error) *Errant {
+	errant, _ := errors.AsType[*Errant](err)
 	return errant
 }
 
@@ -68,6 +68,6 @@ var (
 // first server by a statement, the others with their copy.
 var ErrNotSetUp = errors.New("the replication account doesn't exist on this server yet; run solevip db init on the primary first, then on each replica")
 
-// ErrNotInForce says that [Replication.Pair] has set the wait, and that the server hasn't applied it yet.
-// The wait stays set, so that a later Pair finds it in force.
+// ErrNotInForce says that [Replication.EnableSync] has set the wait, and that the server hasn't applied it yet.
+// The wait stays set, so that a later EnableSync finds it in force.
 var ErrNotInForce = errors.New("synchronous replication takes effect when the running checkpoint has finished")

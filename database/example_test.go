@@ -33,7 +33,7 @@ func Example() {
 	keeper = database.NewKeeper(database.Options{
 		Group:      "orders",
 		Boot:       boot,
-		Server:     &memoryServer{state: dbstate.State{Up: true, Life: "db1-run-1"}},
+		Server:     &memoryServer{state: dbstate.State{Up: true, RunID: "db1-run-1"}},
 		AloneAfter: time.Minute,
 		Clock:      func() time.Duration { return time.Since(started) },
 		// A real program proposes the command to a replicated ledger here.
@@ -44,14 +44,14 @@ func Example() {
 			}
 			record = next
 			fmt.Printf("ledger: %T\n", c)
-			keeper.Tell(standing(record)) // the keeper needs every new record
-			if _, ok := c.(arbiter.Pair); ok {
+			keeper.Tell(groupState(record)) // the keeper needs every new record
+			if _, ok := c.(arbiter.AddStandby); ok {
 				close(paired)
 			}
 			return nil
 		},
 	})
-	keeper.Tell(standing(record))
+	keeper.Tell(groupState(record))
 
 	ctx := context.Background()
 	if err := keeper.Promote(ctx, record.Groups["orders"].Epoch); err != nil {
@@ -66,7 +66,7 @@ func Example() {
 		stop()
 	}()
 	keeper.Run(running)
-	fmt.Println("the synchronous standby is", record.Groups["orders"].Data.Partner)
+	fmt.Println("the synchronous standby is", record.Groups["orders"].Data.Standby)
 
 	if err := keeper.Demote(ctx, time.Minute, false); err != nil {
 		log.Fatal(err)
@@ -74,11 +74,11 @@ func Example() {
 
 	// Output:
 	// server: apply the received log
-	// ledger: arbiter.Open
+	// ledger: arbiter.SetPrimary
 	// server: promote
 	// the VIP may come up
 	// server: make commits wait for db2
-	// ledger: arbiter.Pair
+	// ledger: arbiter.AddStandby
 	// the synchronous standby is db2
 	// server: demote
 }
@@ -87,14 +87,14 @@ func Example() {
 func newLedger(self arbiter.Boot) (record arbiter.Record) {
 	peer, nodes := arbiter.Boot{Node: "db2", Kernel: "boot-id-2", Incarnation: "state-2"}, []string{"db1", "db2"}
 	// Each node reports the result of its Keeper.Served with its lease renewals.
-	served := arbiter.Servers(map[string]arbiter.Served{"orders": {Life: "db2-run-1"}})
+	served := arbiter.Servers(map[string]arbiter.Served{"orders": {RunID: "db2-run-1"}})
 	for _, c := range []arbiter.Command{
 		arbiter.Register{Boot: self, Knows: arbiter.Version, Nodes: nodes},
 		arbiter.Register{Boot: peer, Knows: arbiter.Version, Nodes: nodes},
-		arbiter.Beat{Boot: peer, Seen: 1, Servers: served},
-		arbiter.Entrust{Node: "db1", Group: "orders", To: "db1", Operator: "alice", Reason: "first primary"},
+		arbiter.Renew{Boot: peer, Seen: 1, Servers: served},
+		arbiter.AcceptLoss{Node: "db1", Group: "orders", To: "db1", Operator: "alice", Reason: "first primary"},
 		arbiter.Take{
-			Group: "orders", Boot: self, Protection: arbiter.ProtectFence, Addresses: "192.0.2.100", Life: "db1-run-1",
+			Group: "orders", Boot: self, Protection: arbiter.ProtectFence, Addresses: "192.0.2.100", RunID: "db1-run-1",
 		},
 	} {
 		var err error
@@ -105,10 +105,10 @@ func newLedger(self arbiter.Boot) (record arbiter.Record) {
 	return record
 }
 
-// standing is what the keeper of db1 needs to know of a record.
-func standing(record arbiter.Record) dbstate.Standing {
+// groupState is what the keeper of db1 needs to know of a record.
+func groupState(record arbiter.Record) dbstate.GroupState {
 	group := record.Groups["orders"]
-	s := dbstate.Standing{Self: "db1", Group: "orders", Data: group.Data, Holds: group.Writes()}
+	s := dbstate.GroupState{Self: "db1", Group: "orders", Data: group.Data, Holds: group.Writes()}
 	if group.Holder.Node == s.Self {
 		s.Epoch = group.Epoch
 	}
@@ -116,7 +116,7 @@ func standing(record arbiter.Record) dbstate.Standing {
 		// A real program sets Alive and Fresh only while it sees the member renew its lease.
 		told, _ := record.Nodes[peer.Node].Server("orders")
 		s.Members = append(s.Members, dbstate.Member{
-			Peer: peer, Life: told.Life, Report: told, Alive: true, Fresh: true,
+			Peer: peer, RunID: told.RunID, Report: told, Alive: true, Fresh: true,
 		})
 	}
 	return s
@@ -131,7 +131,7 @@ type memoryServer struct {
 	row   dbstate.Heartbeat
 }
 
-func (m *memoryServer) Look(context.Context) dbstate.State {
+func (m *memoryServer) Check(context.Context) dbstate.State {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.state
@@ -146,34 +146,34 @@ func (m *memoryServer) step(name string, change func(*dbstate.State)) error {
 }
 
 func (m *memoryServer) Start(context.Context, database.Role) error {
-	return m.step("start", func(s *dbstate.State) { *s = dbstate.State{Up: true, Life: rand.Text()} })
+	return m.step("start", func(s *dbstate.State) { *s = dbstate.State{Up: true, RunID: rand.Text()} })
 }
 
-func (m *memoryServer) Complete(ctx context.Context) (dbstate.State, error) {
-	err := m.step("apply the received log", func(s *dbstate.State) { *s = dbstate.State{Up: true, Life: s.Life} })
-	return m.Look(ctx), err
+func (m *memoryServer) CatchUp(ctx context.Context) (dbstate.State, error) {
+	err := m.step("apply the received log", func(s *dbstate.State) { *s = dbstate.State{Up: true, RunID: s.RunID} })
+	return m.Check(ctx), err
 }
 
-func (m *memoryServer) Open(_ context.Context, wait bool) error {
+func (m *memoryServer) Promote(_ context.Context, wait bool) error {
 	return m.step("promote", func(s *dbstate.State) {
 		s.Writable, s.Waits = true, wait
 		s.Answering = []netip.Addr{db2.Address.Addr()} // here, db2 connects at once
 	})
 }
 
-func (m *memoryServer) Pair(_ context.Context, standby dbstate.Peer) error {
+func (m *memoryServer) EnableSync(_ context.Context, standby dbstate.Peer) error {
 	return m.step("make commits wait for "+standby.Node, func(s *dbstate.State) { s.Waits = true })
 }
 
-func (m *memoryServer) Unpair(context.Context) error {
+func (m *memoryServer) DisableSync(context.Context) error {
 	return m.step("stop waiting for a standby", func(s *dbstate.State) { s.Waits = false })
 }
 
-func (m *memoryServer) Close(context.Context, bool) error {
+func (m *memoryServer) Demote(context.Context, bool) error {
 	return m.step("demote", func(s *dbstate.State) { s.Writable = false })
 }
 
-func (m *memoryServer) Reopen(context.Context) error {
+func (m *memoryServer) UndoDemote(context.Context) error {
 	return m.step("undo the demotion", func(s *dbstate.State) { s.Writable = true })
 }
 

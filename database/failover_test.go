@@ -18,9 +18,9 @@ import (
 // ready is what a partner reports that could take over within moments.
 var ready = proof.Facts{Up: true, Source: "db1", Receiving: true, Acknowledges: true, Applying: true, Data: "D", Applied: 50, Received: 1000}
 
-// partnerSays tells the keeper of a report of its partner.
-func (b *proving) partnerSays(f proof.Facts, change func(*dbstate.Standing)) {
-	g := *b.standing.Load()
+// standbySays tells the keeper of a report of its standby.
+func (b *proving) standbySays(f proof.Facts, change func(*dbstate.GroupState)) {
+	g := *b.groupState.Load()
 	g.Members = slices.Clone(g.Members)
 	g.Members[1].Report.Facts, g.Members[1].Fresh = f.String(), true
 	if change != nil {
@@ -43,7 +43,7 @@ func (b *proving) warns(code problem.Code) bool {
 	return slices.ContainsFunc(b.Report().Problems, func(p dbstate.Problem) bool { return p.Code == code && p.Warns })
 }
 
-func TestOnlyItsOwnFaultsMakeAWriterHandOver(t *testing.T) {
+func TestOnlyItsOwnFaultsMakeAPrimaryHandOver(t *testing.T) {
 	for name, row := range map[string]struct {
 		state func(*dbstate.State)
 		moves bool
@@ -68,7 +68,7 @@ func TestOnlyItsOwnFaultsMakeAWriterHandOver(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := newProving(t, 5*time.Second, open, serving)
 				b.prover.fail("start", errHangs)
-				b.partnerSays(ready, nil)
+				b.standbySays(ready, nil)
 				b.after(1100 * time.Millisecond)
 				b.stalls(row.state)
 				did := b.after(defaultDownAfter - control.CheckEvery)
@@ -79,7 +79,7 @@ func TestOnlyItsOwnFaultsMakeAWriterHandOver(t *testing.T) {
 				if !row.moves {
 					did = append(did, b.after(control.LeastTolerance-defaultDownAfter)...)
 				}
-				if why := b.Fault(); (why != "") != row.moves || row.warns != "" && !b.warns(row.warns) || b.data().Partner != "db2" {
+				if why := b.Fault(); (why != "") != row.moves || row.warns != "" && !b.warns(row.warns) || b.data().Standby != "db2" {
 					t.Errorf("the fault is %q, the problems are %v, after %q", why, b.Report().Problems, did)
 				}
 			})
@@ -87,24 +87,24 @@ func TestOnlyItsOwnFaultsMakeAWriterHandOver(t *testing.T) {
 	}
 }
 
-func TestAStalledWriterStaysUnlessItsPartnerDoesBetter(t *testing.T) {
-	for name, change := range map[string]func(*proof.Facts, *dbstate.Standing){
-		"it is down":       func(f *proof.Facts, _ *dbstate.Standing) { f.Up = false },
-		"it doesn't apply": func(f *proof.Facts, _ *dbstate.Standing) { f.Applying = false },
-		"its disk is full": func(f *proof.Facts, _ *dbstate.Standing) { f.FullDisk = "/data" },
-		"it is far behind": func(f *proof.Facts, _ *dbstate.Standing) { f.Applied = 20 },
-		"it is unfit":      func(_ *proof.Facts, g *dbstate.Standing) { g.Members[1].Unfit = "on standby" },
-		"it has restarted": func(f *proof.Facts, g *dbstate.Standing) {
-			g.Members[1].Life, f.Receiving = "another", false
+func TestAStalledPrimaryStaysUnlessItsStandbyDoesBetter(t *testing.T) {
+	for name, change := range map[string]func(*proof.Facts, *dbstate.GroupState){
+		"it is down":       func(f *proof.Facts, _ *dbstate.GroupState) { f.Up = false },
+		"it doesn't apply": func(f *proof.Facts, _ *dbstate.GroupState) { f.Applying = false },
+		"its disk is full": func(f *proof.Facts, _ *dbstate.GroupState) { f.FullDisk = "/data" },
+		"it is far behind": func(f *proof.Facts, _ *dbstate.GroupState) { f.Applied = 20 },
+		"it is unfit":      func(_ *proof.Facts, g *dbstate.GroupState) { g.Members[1].Ineligible = "on standby" },
+		"it has restarted": func(f *proof.Facts, g *dbstate.GroupState) {
+			g.Members[1].RunID, f.Receiving = "another", false
 		},
-		"its node is dead":  func(_ *proof.Facts, g *dbstate.Standing) { g.Members[1].Alive = false },
-		"maintenance is on": func(_ *proof.Facts, g *dbstate.Standing) { g.Maintenance = true },
+		"its node is dead":  func(_ *proof.Facts, g *dbstate.GroupState) { g.Members[1].Alive = false },
+		"maintenance is on": func(_ *proof.Facts, g *dbstate.GroupState) { g.Maintenance = true },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := newProving(t, 5*time.Second, open, serving)
 				b.after(1100 * time.Millisecond)
-				b.partnerSays(ready, func(g *dbstate.Standing) {
+				b.standbySays(ready, func(g *dbstate.GroupState) {
 					f := ready
 					change(&f, g)
 					g.Members[1].Report.Facts = f.String()
@@ -123,10 +123,10 @@ func TestAStallCountsFromTheLedgersReturn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newProving(t, 5*time.Second, open, serving)
 		b.after(1100 * time.Millisecond)
-		b.partnerSays(ready, func(g *dbstate.Standing) { g.CutOff = true })
+		b.standbySays(ready, func(g *dbstate.GroupState) { g.CutOff = true })
 		b.stalls(on(dbstate.OnStorage))
 		b.after(15 * time.Second)
-		b.partnerSays(ready, ledgerReturns)
+		b.standbySays(ready, ledgerReturns)
 		if b.after(defaultDownAfter / 2); b.Fault() != "" {
 			t.Errorf("too early: %s", b.Fault())
 		}
@@ -136,24 +136,24 @@ func TestAStallCountsFromTheLedgersReturn(t *testing.T) {
 	})
 }
 
-func TestALockBehindASilentPartnerIsThePartnersFault(t *testing.T) {
+func TestALockBehindASilentStandbyIsTheStandbysFault(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newProving(t, 5*time.Second, open, serving)
 		b.after(1100 * time.Millisecond)
 		b.stalls(func(s *dbstate.State) { s.Stall.On, s.Waiting = dbstate.OnLock, 1 })
-		if did := b.after(8 * time.Second); len(did) == 0 || did[0] != "ledger: arbiter.Alone" {
+		if did := b.after(8 * time.Second); len(did) == 0 || did[0] != "ledger: arbiter.DropStandby" {
 			t.Errorf("the writer doesn't go on alone: %q", did)
 		}
 	})
 }
 
-func TestALateHeartbeatCostsNoPartnerWhileClientsCommit(t *testing.T) {
+func TestALateHeartbeatCostsNoStandbyWhileClientsCommit(t *testing.T) {
 	for _, obstacle := range []dbstate.Obstacle{
 		dbstate.OnUnknown, dbstate.OnLock, dbstate.OnStorage, dbstate.OnServer,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := newProving(t, 5*time.Second, open, serving)
-			b.partnerSays(ready, nil)
+			b.standbySays(ready, nil)
 			b.after(1100 * time.Millisecond)
 			b.stalls(func(s *dbstate.State) { s.Stall.On, s.Waiting = obstacle, 3 })
 			for range 20 {
@@ -171,7 +171,7 @@ func TestAHeartbeatThatFailsMovesTheGroupUnlessClientsCommit(t *testing.T) {
 	for _, clients := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			b := newProving(t, 5*time.Second, open, serving)
-			b.partnerSays(ready, nil)
+			b.standbySays(ready, nil)
 			b.after(1100 * time.Millisecond)
 			b.prover.set(func() { b.prover.commit = func(context.Context) error { return errors.New("read-only file system") } })
 			for range 15 {
@@ -186,10 +186,10 @@ func TestAHeartbeatThatFailsMovesTheGroupUnlessClientsCommit(t *testing.T) {
 	}
 }
 
-func TestACrashedWriterLeavesTheGroupToItsPartnerForOneTurn(t *testing.T) {
+func TestACrashedPrimaryLeavesTheGroupToItsStandbyForOneTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newProving(t, 5*time.Second, open, serving)
-		b.partnerSays(ready, nil)
+		b.standbySays(ready, nil)
 		b.after(1100 * time.Millisecond)
 		b.prover.becomes(dbstate.State{Process: dbstate.ProcessGone}, dbstate.Stop{})
 		want(t, b.after(control.CheckEvery))
@@ -199,7 +199,7 @@ func TestACrashedWriterLeavesTheGroupToItsPartnerForOneTurn(t *testing.T) {
 		if err := b.Demote(t.Context(), time.Second, false); err != nil {
 			t.Error(err)
 		}
-		b.partnerSays(ready, func(g *dbstate.Standing) { g.Epoch, g.Holds = 0, false })
+		b.standbySays(ready, func(g *dbstate.GroupState) { g.Epoch, g.Holds = 0, false })
 		if want(t, b.after(control.StandbyTurn-control.CheckEvery), "server: kill"); b.Fault() == "" {
 			t.Error("it asks for the group before its partner has had its turn")
 		}
@@ -213,8 +213,8 @@ func (s *server) KillCommand() string { return "kill -9 42" }
 
 func TestASilentServerIsLeftToAHumanWhereNoMoveHelps(t *testing.T) {
 	alone := serving
-	alone.Data.Partner, alone.Data.Life = "", ""
-	for name, g := range map[string]dbstate.Standing{"a lone writer": alone, "a replica": follows} {
+	alone.Data.Standby, alone.Data.RunID = "", ""
+	for name, g := range map[string]dbstate.GroupState{"a lone writer": alone, "a replica": follows} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := newBench(t, 5*time.Second, dbstate.State{Process: dbstate.ProcessRuns}, g)
@@ -228,15 +228,15 @@ func TestASilentServerIsLeftToAHumanWhereNoMoveHelps(t *testing.T) {
 	}
 }
 
-func TestAPartnerKeepsItsLifeThroughMissedLooks(t *testing.T) {
+func TestAStandbyKeepsItsRunIDThroughMissedChecks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, 5*time.Second, replica, follows)
 		b.after(time.Second)
-		b.server.missesLooks(time.Hour)
-		if b.after(control.LeastTolerance - control.CheckEvery); b.Fault() != "" || b.Served("").Life != replica.Life {
+		b.server.missesChecks(time.Hour)
+		if b.after(control.LeastTolerance - control.CheckEvery); b.Fault() != "" || b.Served("").RunID != replica.RunID {
 			t.Errorf("at first the fault is %q, and it reports %+v", b.Fault(), b.Served(""))
 		}
-		if b.after(4 * control.CheckEvery); b.Fault() == "" || b.Served("").Life != "" {
+		if b.after(4 * control.CheckEvery); b.Fault() == "" || b.Served("").RunID != "" {
 			t.Errorf("in the end it is fit, or reports %+v", b.Served(""))
 		}
 	})
@@ -245,7 +245,7 @@ func TestAPartnerKeepsItsLifeThroughMissedLooks(t *testing.T) {
 func TestAServerThatRecoversIsNotKilledWhenItsPromotionEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := serving
-		g.Epoch, g.Data.Partner, g.Data.Life = 4, "", ""
+		g.Epoch, g.Data.Standby, g.Data.RunID = 4, "", ""
 		b := newBench(t, 5*time.Second, dbstate.State{Process: dbstate.ProcessRuns}, g)
 		b.server.fail("start", errHangs)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -262,8 +262,8 @@ func TestAServerThatRecoversIsNotKilledWhenItsPromotionEnds(t *testing.T) {
 	})
 }
 
-func TestAWriterThatFailsToOpenKeepsItsPartner(t *testing.T) {
-	closed := dbstate.State{Up: true, Life: "life1"}
+func TestAPrimaryThatFailsToOpenKeepsItsStandby(t *testing.T) {
+	closed := dbstate.State{Up: true, RunID: "life1"}
 	full := closed
 	full.FullDisk = "/data"
 	for name, row := range map[string]struct {
@@ -271,7 +271,7 @@ func TestAWriterThatFailsToOpenKeepsItsPartner(t *testing.T) {
 		did   []string
 	}{
 		"its disk is full":   {full, []string{"server: complete"}},
-		"the server refuses": {closed, []string{"server: complete", "ledger: arbiter.Open", "server: open wait=true", "ledger: arbiter.Pair"}},
+		"the server refuses": {closed, []string{"server: complete", "ledger: arbiter.SetPrimary", "server: open wait=true", "ledger: arbiter.AddStandby"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -279,7 +279,7 @@ func TestAWriterThatFailsToOpenKeepsItsPartner(t *testing.T) {
 				b.after(1100 * time.Millisecond)
 				b.prover.set(func() { b.prover.state, b.prover.fails["open"] = row.state, errors.New("a bad setting") })
 				want(t, b.after(control.CheckEvery), row.did...)
-				if d := b.data(); d.Partner != "db2" || d.Life != "life2" {
+				if d := b.data(); d.Standby != "db2" || d.RunID != "life2" {
 					t.Errorf("%+v", d)
 				}
 			})
@@ -287,10 +287,10 @@ func TestAWriterThatFailsToOpenKeepsItsPartner(t *testing.T) {
 	}
 }
 
-func TestAServerThatIsTooBusyForLooksIsWellWhileHeartbeatsEnd(t *testing.T) {
+func TestAServerThatIsTooBusyForChecksIsWellWhileHeartbeatsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newProving(t, 5*time.Second, open, serving)
-		b.partnerSays(ready, nil)
+		b.standbySays(ready, nil)
 		b.after(1100 * time.Millisecond)
 		b.prover.becomes(dbstate.State{Process: dbstate.ProcessRuns}, dbstate.Stop{})
 		if did := b.after(3 * control.LeastTolerance); b.Fault() != "" {
@@ -299,7 +299,7 @@ func TestAServerThatIsTooBusyForLooksIsWellWhileHeartbeatsEnd(t *testing.T) {
 	})
 }
 
-func TestAPartnerThatOnlyReceivesIsAWitnessOfCommits(t *testing.T) {
+func TestAStandbyThatOnlyReceivesIsAWitnessOfCommits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newProving(t, 5*time.Second, replica, follows)
 		for range 5 {
@@ -315,11 +315,11 @@ func TestAPartnerThatOnlyReceivesIsAWitnessOfCommits(t *testing.T) {
 	})
 }
 
-func TestAWriterLeavesNothingToAPartnerThatMayLackWrites(t *testing.T) {
+func TestAPrimaryLeavesNothingToAStandbyThatMayLackWrites(t *testing.T) {
 	for _, process := range []dbstate.Process{dbstate.ProcessRuns, dbstate.ProcessGone} {
 		synctest.Test(t, func(t *testing.T) {
 			b := newProving(t, 5*time.Second, open, serving)
-			b.partnerSays(ready, nil)
+			b.standbySays(ready, nil)
 			b.after(1100 * time.Millisecond)
 			b.mu.Lock()
 			b.refuse = errHangs
@@ -328,7 +328,7 @@ func TestAWriterLeavesNothingToAPartnerThatMayLackWrites(t *testing.T) {
 			b.stalls(func(s *dbstate.State) { s.Waits = false })
 			b.after(2 * control.CheckEvery)
 			b.prover.becomes(dbstate.State{Process: process}, dbstate.Stop{})
-			if b.after(3 * control.LeastTolerance); b.data().Partner == "" || b.Fault() != "" {
+			if b.after(3 * control.LeastTolerance); b.data().Standby == "" || b.Fault() != "" {
 				t.Errorf("process %d: the ledger has %+v, and the fault is %q", process, b.data(), b.Fault())
 			}
 		})
@@ -338,18 +338,18 @@ func TestAWriterLeavesNothingToAPartnerThatMayLackWrites(t *testing.T) {
 func TestAHandOverDoesNotWaitUntilACrashedServerIsTakenDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newProving(t, 5*time.Second, open, serving)
-		b.partnerSays(ready, nil)
+		b.standbySays(ready, nil)
 		b.after(1100 * time.Millisecond)
 		b.prover.becomes(dbstate.State{Process: dbstate.ProcessRuns, Hangs: true, Exiting: true}, dbstate.Stop{})
 		if want(t, b.after(control.CheckEvery)); b.Fault() == "" || b.Demote(t.Context(), time.Second, false) != nil {
 			t.Error("it keeps the group")
 		}
-		b.partnerSays(ready, func(g *dbstate.Standing) { g.Epoch, g.Data = 0, follows.Data })
+		b.standbySays(ready, func(g *dbstate.GroupState) { g.Epoch, g.Data = 0, follows.Data })
 		want(t, b.after(time.Minute)) // neither a kill nor a start
 	})
 }
 
-func TestASilentWriterIsSparedWhileItsPartnerReceivesCommits(t *testing.T) {
+func TestASilentPrimaryIsSparedWhileItsStandbyReceivesCommits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newProving(t, 5*time.Second, open, serving)
 		b.after(1100 * time.Millisecond)
@@ -358,12 +358,12 @@ func TestASilentWriterIsSparedWhileItsPartnerReceivesCommits(t *testing.T) {
 		b.Keeper.mu.Unlock()
 		fed := ready
 		fed.Fed = true
-		b.partnerSays(fed, nil)
+		b.standbySays(fed, nil)
 		b.stalls(func(s *dbstate.State) { *s = dbstate.State{Process: dbstate.ProcessRuns} })
 		if b.after(time.Minute); b.Fault() != "" {
 			t.Error(b.Fault())
 		}
-		if b.partnerSays(ready, nil); b.Fault() == "" {
+		if b.standbySays(ready, nil); b.Fault() == "" {
 			t.Error("nothing comes any more, and it keeps the group")
 		}
 	})
@@ -373,7 +373,7 @@ func TestASilentWriterIsSparedWhileItsPartnerReceivesCommits(t *testing.T) {
 type meteredServer struct{ *heldServer }
 
 func (m meteredServer) Progress(ctx context.Context) (Progress, error) {
-	if len(m.Look(ctx).Answering) == 0 {
+	if len(m.Check(ctx).Answering) == 0 {
 		return stuckCommit, nil
 	}
 	return Progress{Waits: true}, nil
@@ -392,7 +392,7 @@ func TestAloneAfterCountsFromTheFirstCommitThatWaits(t *testing.T) {
 		b.after(1200 * time.Millisecond)
 		s.becomes(lonely, dbstate.Stop{})
 		want(t, b.after(5*time.Second), "guard: hold")
-		want(t, b.after(300*time.Millisecond), "ledger: alone", "server: unpair")
+		want(t, b.after(300*time.Millisecond), "ledger: dropstandby", "server: unpair")
 	})
 }
 
@@ -402,16 +402,16 @@ func TestAHeartbeatThatACrashEndedIsNoFaultOfTheRestartedServer(t *testing.T) {
 		b.after(1100 * time.Millisecond)
 		b.prover.set(func() { b.prover.commit = func(context.Context) error { return errors.New("connection lost") } })
 		b.after(proof.Every)
-		b.stalls(func(s *dbstate.State) { s.Writable, s.Life = false, "another" })
+		b.stalls(func(s *dbstate.State) { s.Writable, s.RunID = false, "another" })
 		b.after(3 * control.CheckEvery)
-		b.partnerSays(ready, nil)
+		b.standbySays(ready, nil)
 		if did := b.after(2 * control.LeastTolerance); !b.Report().Writable || b.Fault() != "" || b.warns(problem.WritesHang) {
 			t.Errorf("the fault is %q, and it reports %+v, after %q", b.Fault(), b.Report(), did)
 		}
 	})
 }
 
-func TestASilentWriterGetsItsPatienceAnewWhenItsWitnessWasInterrupted(t *testing.T) {
+func TestASilentPrimaryGetsItsPatienceAnewWhenItsWitnessWasInterrupted(t *testing.T) {
 	fed, cut := ready, ready
 	fed.Fed, cut.Receiving = true, false
 	for name, row := range map[string]struct {
@@ -425,10 +425,10 @@ func TestASilentWriterGetsItsPatienceAnewWhenItsWitnessWasInterrupted(t *testing
 			synctest.Test(t, func(t *testing.T) {
 				b := newProving(t, 5*time.Second, open, serving)
 				b.after(1100 * time.Millisecond)
-				b.partnerSays(fed, func(g *dbstate.Standing) { g.Members[1].Alive = row.alive })
+				b.standbySays(fed, func(g *dbstate.GroupState) { g.Members[1].Alive = row.alive })
 				b.stalls(func(s *dbstate.State) { *s = dbstate.State{Process: dbstate.ProcessRuns} })
 				b.after(time.Minute)
-				b.partnerSays(row.then, func(g *dbstate.Standing) { g.Members[1].Alive = true })
+				b.standbySays(row.then, func(g *dbstate.GroupState) { g.Members[1].Alive = true })
 				if b.after(defaultDownAfter / 2); b.Fault() != "" {
 					t.Errorf("too early: %s", b.Fault())
 				}

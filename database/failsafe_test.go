@@ -13,26 +13,26 @@ import (
 )
 
 // ledgerIsLate is the start of an outage, when the other member still seems alive.
-func ledgerIsLate(g *dbstate.Standing) { g.CutOff, g.Members[1].Outdated = true, true }
+func ledgerIsLate(g *dbstate.GroupState) { g.CutOff, g.Members[1].Outdated = true, true }
 
-func ledgerIsAway(g *dbstate.Standing) {
+func ledgerIsAway(g *dbstate.GroupState) {
 	ledgerIsLate(g)
 	g.Failsafe, g.Members[1].Promised = g.Epoch != 0, g.Epoch == 0
 	g.Members[1].Alive, g.Members[1].Fresh = false, false
 }
 
-func ledgerReturns(g *dbstate.Standing) {
+func ledgerReturns(g *dbstate.GroupState) {
 	g.CutOff, g.Failsafe, g.Members[1].Alive = false, false, true
 }
 
 // withoutLedger plays a story of db1 after the ledger has gone.
-func withoutLedger(t *testing.T, s dbstate.State, g dbstate.Standing, play func(*testing.T, *proving)) {
+func withoutLedger(t *testing.T, s dbstate.State, g dbstate.GroupState, play func(*testing.T, *proving)) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newProving(t, 5*time.Second, s, g)
 		b.after(1100 * time.Millisecond)
 		other := ready
-		other.Open = !s.Writable
-		b.partnerSays(other, ledgerIsAway)
+		other.Writable = !s.Writable
+		b.standbySays(other, ledgerIsAway)
 		want(t, b.after(time.Minute))
 		play(t, b)
 	})
@@ -42,54 +42,54 @@ func (b *proving) shows(change func(*dbstate.State)) {
 	b.prover.set(func() { change(&b.prover.state) })
 }
 
-func TestWithoutLedgerCommitsWaitForThePartner(t *testing.T) {
-	for _, partnerFirst := range []bool{true, false} {
+func TestWithoutLedgerCommitsWaitForTheStandby(t *testing.T) {
+	for _, standbyFirst := range []bool{true, false} {
 		withoutLedger(t, open, serving, func(t *testing.T, b *proving) {
 			b.shows(func(s *dbstate.State) { s.Answering = nil })
 			want(t, b.after(10*time.Minute))
 			if doing := b.Report().Doing; b.Fault() != "" || b.Ails() || !strings.Contains(doing, "without a quorum") {
 				t.Errorf("fault %q, ails %v, doing %q", b.Fault(), b.Ails(), doing)
 			}
-			steps := []string{"ledger: arbiter.Alone", "server: unpair"}
-			if partnerFirst {
+			steps := []string{"ledger: arbiter.DropStandby", "server: unpair"}
+			if standbyFirst {
 				b.shows(func(s *dbstate.State) { s.Answering = open.Answering })
 				steps = nil
 			}
-			b.partnerSays(ready, ledgerReturns)
+			b.standbySays(ready, ledgerReturns)
 			want(t, b.after(control.CheckEvery), steps...)
 		})
 	}
 }
 
-func TestWithoutLedgerAPartnersOldReportEndsNoPartnership(t *testing.T) {
+func TestWithoutLedgerAStandbysOldReportEndsNoStandbyRole(t *testing.T) {
 	withoutLedger(t, open, serving, func(t *testing.T, b *proving) {
 		old := ready
 		old.Received = old.Applied
-		b.partnerSays(old, ledgerReturns)
+		b.standbySays(old, ledgerReturns)
 		want(t, b.after(3*time.Second))
-		b.partnerSays(old, func(g *dbstate.Standing) { g.Members[1].Outdated = false })
-		if did := b.after(control.CheckEvery); !slices.Contains(did, "ledger: arbiter.Alone") {
+		b.standbySays(old, func(g *dbstate.GroupState) { g.Members[1].Outdated = false })
+		if did := b.after(control.CheckEvery); !slices.Contains(did, "ledger: arbiter.DropStandby") {
 			t.Errorf("a current report of missing heartbeats led to %q", did)
 		}
 	})
 }
 
-func TestWithoutLedgerAWriterWhoseCommitsDontWaitIsClosed(t *testing.T) {
+func TestWithoutLedgerAPrimaryWhoseCommitsDontWaitIsClosed(t *testing.T) {
 	withoutLedger(t, open, serving, func(t *testing.T, b *proving) {
 		b.shows(func(s *dbstate.State) { s.Waits = false })
 		want(t, b.after(time.Minute), "server: close patient=false")
 		if b.Fault() != "" || b.Ails() {
 			t.Error("it leaves the group to a partner that may lack writes")
 		}
-		b.partnerSays(ready, ledgerReturns)
+		b.standbySays(ready, ledgerReturns)
 		did := b.after(time.Nanosecond)
-		want(t, did[:min(3, len(did))], "server: complete", "ledger: arbiter.Open", "server: open wait=true")
+		want(t, did[:min(3, len(did))], "server: complete", "ledger: arbiter.SetPrimary", "server: open wait=true")
 	})
 }
 
-func TestWithoutLedgerAStalledWriterIsNotKilled(t *testing.T) {
+func TestWithoutLedgerAStalledPrimaryIsNotKilled(t *testing.T) {
 	withoutLedger(t, open, serving, func(t *testing.T, b *proving) {
-		b.partnerSays(ready, func(g *dbstate.Standing) { ledgerReturns(g); ledgerIsLate(g) })
+		b.standbySays(ready, func(g *dbstate.GroupState) { ledgerReturns(g); ledgerIsLate(g) })
 		b.stalls(on(dbstate.OnStorage))
 		want(t, b.after(time.Minute))
 		if b.Fault() != "" || !b.Ails() {
@@ -98,7 +98,7 @@ func TestWithoutLedgerAStalledWriterIsNotKilled(t *testing.T) {
 	})
 }
 
-func TestWithoutLedgerACrashedWriterWaitsForItsRole(t *testing.T) {
+func TestWithoutLedgerACrashedPrimaryWaitsForItsRole(t *testing.T) {
 	withoutLedger(t, open, serving, func(t *testing.T, b *proving) {
 		b.shows(func(s *dbstate.State) { *s = dbstate.State{Process: dbstate.ProcessGone} })
 		want(t, b.after(time.Minute))
@@ -110,15 +110,15 @@ func TestWithoutLedgerACrashedWriterWaitsForItsRole(t *testing.T) {
 
 func TestWithoutLedgerNoPairingBegins(t *testing.T) {
 	s, g := open, serving
-	s.Waits, s.Answering, g.Data.Partner, g.Data.Life = false, nil, "", ""
+	s.Waits, s.Answering, g.Data.Standby, g.Data.RunID = false, nil, "", ""
 	withoutLedger(t, s, g, func(t *testing.T, b *proving) {
-		b.partnerSays(ready, func(g *dbstate.Standing) { ledgerReturns(g); ledgerIsLate(g) })
+		b.standbySays(ready, func(g *dbstate.GroupState) { ledgerReturns(g); ledgerIsLate(g) })
 		b.shows(func(s *dbstate.State) { s.Answering = open.Answering })
 		want(t, b.after(time.Minute))
 	})
 }
 
-func TestWithoutLedgerAWriterOnStandbyStaysOpen(t *testing.T) {
+func TestWithoutLedgerAPrimaryOutOfServiceStaysWritable(t *testing.T) {
 	withoutLedger(t, open, serving, func(t *testing.T, b *proving) {
 		if err := b.Rest(t.Context(), time.Second); !errors.Is(err, ErrKept) {
 			t.Errorf("the move ended with %v", err)
@@ -127,28 +127,28 @@ func TestWithoutLedgerAWriterOnStandbyStaysOpen(t *testing.T) {
 	})
 }
 
-func TestWithoutLedgerARestartedPartnerFollowsAgain(t *testing.T) {
+func TestWithoutLedgerARestartedStandbyFollowsAgain(t *testing.T) {
 	withoutLedger(t, replica, follows, func(t *testing.T, b *proving) {
 		b.shows(func(s *dbstate.State) { *s = dbstate.State{Process: dbstate.ProcessGone, Copy: s.Copy} })
 		want(t, b.after(time.Minute), "server: start as 2", "server: follow db2 partner=true")
 	})
 }
 
-// The writer's server may have died unreported, and a new receiver may forget acknowledged writes.
-func TestWithoutLedgerACompletePartnerIsLeftAlone(t *testing.T) {
+// The primary's server may have died unreported, and a new receiver may forget acknowledged writes.
+func TestWithoutLedgerACompleteStandbyIsLeftAlone(t *testing.T) {
 	withoutLedger(t, replica, follows, func(t *testing.T, b *proving) {
 		b.shows(func(s *dbstate.State) { s.Connected = false })
 		want(t, b.after(time.Minute))
 		old := ready
-		old.Open = true
-		b.partnerSays(old, ledgerReturns)
+		old.Writable = true
+		b.standbySays(old, ledgerReturns)
 		want(t, b.after(3*time.Second))
 	})
 }
 
 func TestWithoutLedgerAndRecordAReplicaIsLeftAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, 5*time.Second, replica, dbstate.Standing{CutOff: true})
+		b := newBench(t, 5*time.Second, replica, dbstate.GroupState{CutOff: true})
 		want(t, b.after(time.Minute))
 		if doing := b.Report().Doing; b.Fault() != "" || strings.Contains(doing, "db init") {
 			t.Errorf("fault %q, doing %q", b.Fault(), doing)

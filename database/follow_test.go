@@ -14,9 +14,9 @@ import (
 
 // failoverToThird tells a replica of db2 that db3 has become the primary, with db2 as its standby.
 func failoverToThird(b *bench) {
-	third := dbstate.Member{Peer: dbstate.Peer{Node: "db3", Address: netip.MustParseAddrPort("10.0.0.7:3306")}, Life: "life3", Alive: true}
+	third := dbstate.Member{Peer: dbstate.Peer{Node: "db3", Address: netip.MustParseAddrPort("10.0.0.7:3306")}, RunID: "life3", Alive: true}
 	b.server.fail("follow", nil)
-	b.Tell(dbstate.Standing{Self: "db1", Members: []dbstate.Member{one, two, third}, Holds: true, Data: arbiter.Data{Writer: "db3", Epoch: 4, Partner: "db2", Life: "life2"}})
+	b.Tell(dbstate.GroupState{Self: "db1", Members: []dbstate.Member{one, two, third}, Holds: true, Data: arbiter.Data{Primary: "db3", Epoch: 4, Standby: "db2", RunID: "life2"}})
 }
 
 func TestAnUnreachableFormerPrimaryDoesNotDelayAReplica(t *testing.T) {
@@ -29,7 +29,7 @@ func TestAnUnreachableFormerPrimaryDoesNotDelayAReplica(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := newBench(t, 5*time.Second, dbstate.State{Up: true, Life: "life1"}, follows)
+				b := newBench(t, 5*time.Second, dbstate.State{Up: true, RunID: "life1"}, follows)
 				b.server.fail("follow", c.err)
 				if len(b.after(c.lasts)) == 0 {
 					t.Fatal("the replica did not try to reach db2")
@@ -43,7 +43,7 @@ func TestAnUnreachableFormerPrimaryDoesNotDelayAReplica(t *testing.T) {
 
 func TestANewPrimaryInterruptsNoRewind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, 5*time.Second, dbstate.State{Up: true, Life: "life1"}, follows)
+		b := newBench(t, 5*time.Second, dbstate.State{Up: true, RunID: "life1"}, follows)
 		b.server.fail("follow", errHangs)
 		want(t, b.after(time.Second), "server: follow db2 partner=true")
 		gauge.Work(gauge.With(t.Context(), &b.copies.running), "rewinding")

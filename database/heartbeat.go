@@ -100,7 +100,7 @@ func (k *Keeper) commitsOnFullDisk(ctx context.Context) string {
 	}
 	ctx, cancel := context.WithTimeout(ctx, control.CheckLimit)
 	defer cancel()
-	return k.o.Server.Look(ctx).Commits
+	return k.o.Server.Check(ctx).Commits
 }
 
 // disksRefuse reports whether a test write fails, and isn't only slow.

@@ -338,7 +338,7 @@ func (h *replyHold) watchStandby(now time.Duration, ledger hold.Ledger, s *hold.
 		h.log.Warn("the synchronous standby has disconnected; blocking replies to clients for up to one ttl, because it may be taking over")
 	}
 	h.left = left
-	if node := h.view().Standing().Data.Partner; ledger == hold.Paired && (left || node != h.askedFor || now-h.askedAt >= control.CheckEvery) {
+	if node := h.view().GroupState().Data.Standby; ledger == hold.Paired && (left || node != h.askedFor || now-h.askedAt >= control.CheckEvery) {
 		h.askedAt, h.askedFor = now, node
 		h.behind.Store(true) // the backlog lists the connections
 	}

@@ -57,7 +57,7 @@ func TestTheGuardLearnsTheStandbysConnection(t *testing.T) {
 			{"dropped", "", c, none, 1},
 			{"paired again", "b", b, b, 2},
 		} {
-			k.Tell(dbstate.Standing{Self: "a", Epoch: 1, Members: members, Data: arbiter.Data{Writer: "a", Epoch: 1, Partner: step.standby}})
+			k.Tell(dbstate.GroupState{Self: "a", Epoch: 1, Members: members, Data: arbiter.Data{Primary: "a", Epoch: 1, Standby: step.standby}})
 			s.set(func() { s.streams = []dbstate.Stream{{To: step.listed}} })
 			time.Sleep(step.polls * hold.Every)
 			if synctest.Wait(); s.watched != step.want {

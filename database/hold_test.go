@@ -100,15 +100,15 @@ func playHold(t *testing.T, inherited bool, play func(s holdStory)) {
 		server.progress = Progress{Waits: true, Written: 2, Confirmed: 1}
 		k := NewKeeper(Options{Server: server, Guard: server, Clock: func() time.Duration { return time.Since(start) }, Log: slog.New(slog.DiscardHandler)})
 		s := holdStory{t, server, k}
-		s.partnerIs("b")
+		s.standbyIs("b")
 		k.Inherit(1)
 		go k.hold.run(t.Context())
 		play(s)
 	})
 }
 
-func (s holdStory) partnerIs(node string) {
-	s.k.Tell(dbstate.Standing{Self: "a", Epoch: 1, Data: arbiter.Data{Writer: "a", Epoch: 1, Partner: node}})
+func (s holdStory) standbyIs(node string) {
+	s.k.Tell(dbstate.GroupState{Self: "a", Epoch: 1, Data: arbiter.Data{Primary: "a", Epoch: 1, Standby: node}})
 }
 
 func (s holdStory) reports(p Progress) { s.set(func() { s.progress = p }) }
@@ -130,7 +130,7 @@ func (s holdStory) getsStuck() {
 	s.within(400*time.Millisecond, "guard: hold")
 }
 
-func TestAnswersAreHeldUntilThePartnerConfirms(t *testing.T) {
+func TestAnswersAreHeldUntilTheStandbyConfirms(t *testing.T) {
 	playHold(t, false, func(s holdStory) {
 		s.within(time.Minute)
 		s.getsStuck()
@@ -146,7 +146,7 @@ func TestAnswersAreHeldUntilTheLedgerAgreed(t *testing.T) {
 		s.getsStuck()
 		s.reports(Progress{}) // somebody switched the wait off
 		s.within(time.Minute)
-		s.partnerIs("")
+		s.standbyIs("")
 		s.within(200*time.Millisecond, "guard: release")
 	})
 }
@@ -218,7 +218,7 @@ func TestAHoldRaisesNoWarningAboutSlowLogins(t *testing.T) {
 		warns("before the hold", true)
 		s.getsStuck()
 		warns("during the hold", false)
-		s.partnerIs("")
+		s.standbyIs("")
 		s.reports(Progress{})
 		s.within(5*time.Second, "guard: release")
 		warns("soon after the hold", false)

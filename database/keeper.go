@@ -108,8 +108,8 @@ func NewKeeper(o Options) *Keeper {
 }
 
 // Tell passes on the group's state in the ledger.
-func (k *Keeper) Tell(g dbstate.Standing) {
-	k.record(control.Recorded{Standing: g})
+func (k *Keeper) Tell(g dbstate.GroupState) {
+	k.record(control.Recorded{GroupState: g})
 	k.recorded.send()
 }
 

@@ -44,9 +44,9 @@ func (t *tape) take() []string {
 
 var (
 	one = dbstate.Member{Peer: dbstate.Peer{Node: "db1", Address: netip.MustParseAddrPort("10.0.0.5:3306")},
-		Life: "life1", Alive: true}
+		RunID: "life1", Alive: true}
 	two = dbstate.Member{Peer: dbstate.Peer{Node: "db2", Address: netip.MustParseAddrPort("10.0.0.6:3306")},
-		Life: "life2", Alive: true}
+		RunID: "life2", Alive: true}
 )
 
 // bench is a keeper of db1, with a server and a ledger that say what happens.
@@ -57,13 +57,13 @@ type bench struct {
 	refuse error
 }
 
-func newBench(t *testing.T, alone time.Duration, s dbstate.State, g dbstate.Standing) *bench {
+func newBench(t *testing.T, alone time.Duration, s dbstate.State, g dbstate.GroupState) *bench {
 	return newBenchAs(t, alone, s, g, func(s *server) Driver { return s })
 }
 
 // newBenchAs gives the keeper a wrapper of the server.
 func newBenchAs(
-	t *testing.T, alone time.Duration, s dbstate.State, g dbstate.Standing, wrap func(*server) Driver,
+	t *testing.T, alone time.Duration, s dbstate.State, g dbstate.GroupState, wrap func(*server) Driver,
 ) *bench {
 	b := &bench{tape: &tape{}}
 	b.server = &server{tape: b.tape, state: s, fails: map[string]error{}}
@@ -94,16 +94,16 @@ func (b *bench) agree(_ context.Context, c arbiter.Command) error {
 	if b.refuse != nil {
 		return b.refuse
 	}
-	g := b.machine.Standing()
+	g := b.machine.GroupState()
 	switch c := c.(type) {
-	case arbiter.Open:
-		g.Data = arbiter.Data{Writer: "db1", Epoch: c.Epoch}
-	case arbiter.Alone:
-		g.Data.Partner, g.Data.Life = "", ""
-	case arbiter.Pair:
-		g.Data.Partner, g.Data.Life = c.Partner, c.Life
+	case arbiter.SetPrimary:
+		g.Data = arbiter.Data{Primary: "db1", Epoch: c.Epoch}
+	case arbiter.DropStandby:
+		g.Data.Standby, g.Data.RunID = "", ""
+	case arbiter.AddStandby:
+		g.Data.Standby, g.Data.RunID = c.Standby, c.RunID
 	}
-	b.machine.Step(0, control.Recorded{Standing: g})
+	b.machine.Step(0, control.Recorded{GroupState: g})
 	return nil
 }
 
@@ -128,15 +128,15 @@ func want(t *testing.T, got []string, lines ...string) {
 }
 
 var (
-	serving = dbstate.Standing{Epoch: 3, Holds: true, Data: arbiter.Data{Writer: "db1", Epoch: 3, Partner: "db2", Life: "life2"}}
-	follows = dbstate.Standing{Holds: true, Data: arbiter.Data{Writer: "db2", Epoch: 3, Partner: "db1", Life: "life1"}}
-	open    = dbstate.State{Up: true, Writable: true, Waits: true, Life: "life1",
+	serving = dbstate.GroupState{Epoch: 3, Holds: true, Data: arbiter.Data{Primary: "db1", Epoch: 3, Standby: "db2", RunID: "life2"}}
+	follows = dbstate.GroupState{Holds: true, Data: arbiter.Data{Primary: "db2", Epoch: 3, Standby: "db1", RunID: "life1"}}
+	open    = dbstate.State{Up: true, Writable: true, Waits: true, RunID: "life1",
 		Answering: []netip.Addr{two.Address.Addr()}}
-	replica = dbstate.State{Up: true, Life: "life1", Source: two.Address, Connected: true, Applying: true,
+	replica = dbstate.State{Up: true, RunID: "life1", Source: two.Address, Connected: true, Applying: true,
 		Acknowledges: true}
 )
 
-func TestTheLedgerComesFirstWhenTheWriterGoesOnAlone(t *testing.T) {
+func TestTheLedgerComesFirstWhenThePrimaryGoesOnAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, 5*time.Second, open, serving)
 		b.Inherit(3)
@@ -147,44 +147,44 @@ func TestTheLedgerComesFirstWhenTheWriterGoesOnAlone(t *testing.T) {
 		want(t, b.after(4*time.Second))
 		b.refuseWith(errors.New("no quorum"))
 		for _, line := range b.after(20 * time.Second) {
-			if line != "ledger: alone" {
+			if line != "ledger: dropstandby" {
 				t.Errorf("without the ledger's word: %s", line)
 			}
 		}
 		b.refuseWith(nil)
-		want(t, b.after(30*time.Second), "ledger: alone", "server: unpair")
+		want(t, b.after(30*time.Second), "ledger: dropstandby", "server: unpair")
 	})
 }
 
-func TestTheServerComesFirstWhenThePartnerIsBack(t *testing.T) {
+func TestTheServerComesFirstWhenTheStandbyIsBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := serving
-		g.Data.Partner, g.Data.Life = "", ""
+		g.Data.Standby, g.Data.RunID = "", ""
 		s := open
 		s.Waits = false
 		b := newBench(t, 5*time.Second, s, g)
 		b.Inherit(3)
-		want(t, b.after(time.Millisecond), "server: pair with db2", "ledger: pair")
+		want(t, b.after(time.Millisecond), "server: pair with db2", "ledger: addstandby")
 	})
 }
 
 func TestAPairThatFailsLeavesNobodyWaiting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := serving
-		g.Data.Partner, g.Data.Life = "", ""
+		g.Data.Standby, g.Data.RunID = "", ""
 		s := open
 		s.Waits = false
 		b := newBench(t, 5*time.Second, s, g)
 		b.server.fail("pair", errHangs)
 		b.Inherit(3)
-		want(t, b.after(addStandbyLimit+500*time.Millisecond), "server: pair with db2", "ledger: alone", "server: unpair")
+		want(t, b.after(addStandbyLimit+500*time.Millisecond), "server: pair with db2", "ledger: dropstandby", "server: unpair")
 	})
 }
 
-func TestAWaitThatIsNotInForceYetStaysSetWhileThePartnerAnswers(t *testing.T) {
+func TestAWaitThatIsNotInForceYetStaysSetWhileTheStandbyAnswers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := serving
-		g.Data.Partner, g.Data.Life = "", ""
+		g.Data.Standby, g.Data.RunID = "", ""
 		b := newBench(t, 5*time.Second, open, g)
 		b.server.fail("pair", ErrNotInForce)
 		b.Inherit(3)
@@ -194,14 +194,14 @@ func TestAWaitThatIsNotInForceYetStaysSetWhileThePartnerAnswers(t *testing.T) {
 		b.server.mu.Lock()
 		b.server.state.Answering = nil
 		b.server.mu.Unlock()
-		want(t, b.after(control.CheckEvery+control.CheckEvery/2), "ledger: alone", "server: unpair")
+		want(t, b.after(control.CheckEvery+control.CheckEvery/2), "ledger: dropstandby", "server: unpair")
 	})
 }
 
-func TestWithNeverAloneAPairThatFailsEndsNoPartnership(t *testing.T) {
+func TestWithNeverAloneAPairThatFailsEndsNoStandbyRole(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := serving
-		g.Data.Partner, g.Data.Life = "", ""
+		g.Data.Standby, g.Data.RunID = "", ""
 		b := newBench(t, 0, open, g)
 		b.server.fail("pair", errHangs)
 		b.Inherit(3)
@@ -244,12 +244,12 @@ func TestPromoteCompletesThenAsksThenOpens(t *testing.T) {
 		if err := b.Promote(t.Context(), 4); err == nil {
 			t.Error("it opened without the ledger's word")
 		}
-		want(t, b.after(time.Second), "server: complete", "ledger: open")
+		want(t, b.after(time.Second), "server: complete", "ledger: setprimary")
 		b.refuseWith(nil)
 		if err := b.Promote(t.Context(), 4); err != nil {
 			t.Error(err)
 		}
-		want(t, b.after(0), "server: complete", "ledger: open", "server: open wait=false")
+		want(t, b.after(0), "server: complete", "ledger: setprimary", "server: open wait=false")
 	})
 }
 
@@ -285,9 +285,9 @@ func TestADemotedServerStaysClosed(t *testing.T) {
 	})
 }
 
-// What a replica received may be gone when its receiver starts again, so a partner whose writer died is
+// What a replica received may be gone when its receiver starts again, so a standby whose primary died is
 // left alone.
-func TestAPartnerWhoseWriterDiedIsLeftAlone(t *testing.T) {
+func TestAStandbyWhosePrimaryDiedIsLeftAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := replica
 		s.Connected = false
@@ -305,15 +305,15 @@ func TestAPartnerWhoseWriterDiedIsLeftAlone(t *testing.T) {
 func TestAServerThatIsDownComesBackInItsRole(t *testing.T) {
 	lost := serving
 	lost.Epoch, lost.Holds = 0, false
-	restarted := []string{"server: start as 1", "server: complete", "ledger: open", "server: open wait=true"}
+	restarted := []string{"server: start as 1", "server: complete", "ledger: setprimary", "server: open wait=true"}
 	for name, row := range map[string]struct {
-		g    dbstate.Standing
+		g    dbstate.GroupState
 		want []string
 	}{
 		"a replica":                            {follows, []string{"server: start as 2", "server: follow db2 partner=true"}},
 		"a writer whose partner may take over": {lost, nil},
 		"the writer":                           {serving, restarted},
-		"of an unknown group":                  {dbstate.Standing{}, nil},
+		"of an unknown group":                  {dbstate.GroupState{}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -348,7 +348,7 @@ func TestADownServerIsAFaultWhereAnotherNodeIsComplete(t *testing.T) {
 			t.Error("the writer's server is down for long, and the partner isn't asked")
 		}
 		g := serving
-		g.Data.Partner = ""
+		g.Data.Standby = ""
 		g.Self, g.Members = "db1", []dbstate.Member{one, two}
 		b.Tell(g)
 		if why := b.Fault(); why != "" {
@@ -360,7 +360,7 @@ func TestADownServerIsAFaultWhereAnotherNodeIsComplete(t *testing.T) {
 func TestAServerThatWasStartedToBePromotedIsNotDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, time.Second, dbstate.State{},
-			dbstate.Standing{Epoch: 2, Data: arbiter.Data{Writer: "db1", Epoch: 1}})
+			dbstate.GroupState{Epoch: 2, Data: arbiter.Data{Primary: "db1", Epoch: 1}})
 		if err := b.Promote(t.Context(), 2); err != nil || !b.Report().Up {
 			t.Errorf("after %v (%v), the report is %+v", b.tape.take(), err, b.Report())
 		}

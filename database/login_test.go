@@ -17,7 +17,7 @@ var errRejected = &LoginError{Message: "access denied"}
 func TestAPrimaryThatRejectsTheLoginIsLeftRunning(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newProving(t, 5*time.Second, open, serving)
-		b.partnerSays(ready, nil)
+		b.standbySays(ready, nil)
 		b.after(1100 * time.Millisecond)
 		for range 2 { // two missed checks that are a minute apart are not one stall
 			b.stalls(func(s *dbstate.State) { *s = dbstate.State{Process: dbstate.ProcessRuns} })
@@ -42,7 +42,7 @@ func TestAPrimaryThatRejectsTheLoginIsLeftRunning(t *testing.T) {
 func TestAHeartbeatThatCannotLogInCausesNoFailover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newProving(t, 5*time.Second, open, serving)
-		b.partnerSays(ready, nil)
+		b.standbySays(ready, nil)
 		b.after(1100 * time.Millisecond)
 		b.prover.set(func() { b.prover.commit = func(context.Context) error { return errRejected } })
 		want(t, b.after(time.Minute))

@@ -65,15 +65,15 @@ func decodeNote(node, copyID string, text []byte) (f control.Findings, err error
 	}
 	f.OnlyCopy, f.Surplus, f.Matched, f.Missed, f.Breach = n.OnlyCopy, n.Surplus, n.Matched, n.Missed, n.Breach
 	if e := n.Errant; e != (errantNote{}) {
-		f.Errant = outcome(&Extra{Positions: e.Positions, Detail: e.Detail, Unacknowledged: e.Unacknowledged})
+		f.Errant = outcome(&Errant{Positions: e.Positions, Detail: e.Detail, Unacknowledged: e.Unacknowledged})
 	}
 	return f, nil
 }
 
 // noteFile is what the keeper knows of the note on the disk.
 type noteFile struct {
-	busy   atomic.Bool // guards the rest; a check that finds it set leaves the note to the next check
-	writer runner.Lane
+	busy    atomic.Bool // guards the rest; a check that finds it set leaves the note to the next check
+	primary runner.Lane
 
 	copyID, started string // of the server when the note was read
 	text            []byte
@@ -118,7 +118,7 @@ func (k *Keeper) saveNote(ctx context.Context, s dbstate.State) {
 		return
 	}
 	ctx = context.WithoutCancel(ctx)
-	job, _ := n.writer.StartThen(ctx, "note", func(ctx context.Context) {
+	job, _ := n.primary.StartThen(ctx, "note", func(ctx context.Context) {
 		err := k.o.Server.WriteNote(ctx, text)
 		if k.logNoteError("can't save the findings about the data, so a restart would forget them", err); err == nil {
 			n.text = text

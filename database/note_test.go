@@ -17,8 +17,8 @@ const errantNoteOfDB1 = `{"node":"db1","copy":"c1","errant":{"positions":"0-1-7"
 
 // stoppedReplica runs the keeper of a replica that finds a note, and whose Follow fails.
 func stoppedReplica(t *testing.T, note string, follow error) *bench {
-	g := dbstate.Standing{Holds: true, Data: arbiter.Data{Writer: "db2", Epoch: 3}}
-	return newBenchAs(t, time.Second, dbstate.State{Up: true, Life: "life1", Copy: "c1"}, g, func(s *server) Driver {
+	g := dbstate.GroupState{Holds: true, Data: arbiter.Data{Primary: "db2", Epoch: 3}}
+	return newBenchAs(t, time.Second, dbstate.State{Up: true, RunID: "life1", Copy: "c1"}, g, func(s *server) Driver {
 		if s.fails["follow"] = follow; note != "" {
 			s.note = []byte(note)
 		}
@@ -34,7 +34,7 @@ func (b *bench) noteAfter(t *testing.T, d time.Duration) string {
 
 func TestTheNoteHasNoRowsAndEndsWithItsCause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := stoppedReplica(t, "", &Extra{Positions: "0-1-7", Detail: "1 transaction", Rows: private.New("secret")})
+		b := stoppedReplica(t, "", &Errant{Positions: "0-1-7", Detail: "1 transaction", Rows: private.New("secret")})
 		b.server.fail("write-note", errors.New("no room"))
 		b.after(5 * time.Second)
 		b.server.fail("write-note", nil)
@@ -42,7 +42,7 @@ func TestTheNoteHasNoRowsAndEndsWithItsCause(t *testing.T) {
 			t.Errorf("when the disk has room again, the note is %s", note)
 		}
 		b.server.fail("follow", nil)
-		if note := b.noteAfter(t, time.Minute); note != "" || b.Report().Extra != nil {
+		if note := b.noteAfter(t, time.Minute); note != "" || b.Report().Errant != nil {
 			t.Errorf("after a comparison that found nothing, the note is %s", note)
 		}
 	})
@@ -60,8 +60,8 @@ func TestANoteCountsOnlyForItsOwnCopy(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := stoppedReplica(t, row.note, errors.New("the primary is unreachable"))
-			if b.after(time.Minute); (b.Report().Extra != nil) != row.counts {
-				t.Errorf("%s: the errant transactions are %v", name, b.Report().Extra)
+			if b.after(time.Minute); (b.Report().Errant != nil) != row.counts {
+				t.Errorf("%s: the errant transactions are %v", name, b.Report().Errant)
 			}
 		})
 	}
@@ -74,7 +74,7 @@ func TestADamagedNoteIsNamedAndKeptUntilItIsDeleted(t *testing.T) {
 		t.Errorf("the error is %v", err)
 	}
 	synctest.Test(t, func(t *testing.T) {
-		b := stoppedReplica(t, damaged, &Extra{Positions: "0-1-7", Detail: "1 transaction"})
+		b := stoppedReplica(t, damaged, &Errant{Positions: "0-1-7", Detail: "1 transaction"})
 		if note := b.noteAfter(t, 5*time.Second); note != damaged {
 			t.Errorf("the damaged note was replaced by %s", note)
 		}
@@ -99,7 +99,7 @@ func TestAGapThatAnOlderReleaseHasSeenIsNoted(t *testing.T) {
 
 func TestANoteThatCantBeReadPreventsAnAutomaticRebuild(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, s, _ := thirdMember(t, func(_ *dbstate.Standing, s *ahead) {
+		_, s, _ := thirdMember(t, func(_ *dbstate.GroupState, s *ahead) {
 			s.fails["read-note"] = errors.New("I/O error")
 		})
 		if s.copiesWithin(10*time.Minute) != 0 {

@@ -74,7 +74,7 @@ func (k *Keeper) makeWritable(ctx context.Context, epoch uint64) error {
 	if swaps {
 		defer k.enter(control.Swap)()
 	}
-	open := arbiter.Open{Group: k.o.Group, Boot: k.o.Boot, Epoch: epoch, Life: s.Life, Position: s.Position}
+	open := arbiter.SetPrimary{Group: k.o.Group, Boot: k.o.Boot, Epoch: epoch, RunID: s.RunID, Position: s.Position}
 	if err := k.o.Agree(ctx, open); err != nil {
 		if arbiter.RefusedAs(err) == "" { // as during an election
 			err = problem.Interrupted{Err: err}
@@ -83,24 +83,24 @@ func (k *Keeper) makeWritable(ctx context.Context, epoch uint64) error {
 	}
 	failpoint.Reach("keeper.promote.recorded")
 	k.record(control.PromotionRecorded{})
-	g := before.Standing()
+	g := before.GroupState()
 	if before.MayRestoreStandby(g) && k.view().MayRestoreStandby(g) {
 		return k.promoteOrRestoreStandby(ctx, g, epoch, followers)
 	}
 	if err := k.promoteServer(ctx, followers); err != nil || !swaps {
 		return err
 	}
-	k.addFirstStandby(ctx, epoch, g.Data.Writer)
+	k.addFirstStandby(ctx, epoch, g.Data.Primary)
 	return nil
 }
 
 // promoteServer makes the server writable. Its commits wait if a member can follow, until a later step
 // adds the standby or ends the wait.
 func (k *Keeper) promoteServer(ctx context.Context, followers []string) error {
-	err := k.o.Server.Open(ctx, k.o.Never || len(followers) > 0)
+	err := k.o.Server.Promote(ctx, k.o.Never || len(followers) > 0)
 	if errors.Is(err, ErrNotInForce) && !k.o.Never && ctx.Err() == nil { // alone_after has passed
 		k.o.Log.Warn("promoting with asynchronous commits", "reason", err)
-		return k.o.Server.Open(ctx, false)
+		return k.o.Server.Promote(ctx, false)
 	}
 	if err == nil && len(followers) > 0 {
 		k.awaitFollowers(followers)
@@ -146,7 +146,7 @@ func (k *Keeper) applyReceived(ctx context.Context) (dbstate.State, error) {
 		}
 	}
 	defer k.enter(control.Replay)()
-	return k.o.Server.Complete(ctx)
+	return k.o.Server.CatchUp(ctx)
 }
 
 // verifyComplete refuses to promote a server that may lack acknowledged writes.
@@ -177,11 +177,11 @@ func (k *Keeper) reject(s dbstate.State, why string) error {
 // that. Commits wait until the promotion is done. So if it fails, the standby still has every
 // acknowledged write, and the ledger names it again.
 func (k *Keeper) promoteOrRestoreStandby(
-	ctx context.Context, g dbstate.Standing, epoch uint64, followers []string,
+	ctx context.Context, g dbstate.GroupState, epoch uint64, followers []string,
 ) error {
-	err := k.o.Server.Open(ctx, true)
+	err := k.o.Server.Promote(ctx, true)
 	for errors.Is(err, ErrNotInForce) && ctx.Err() == nil {
-		err = k.o.Server.Open(ctx, true)
+		err = k.o.Server.Promote(ctx, true)
 	}
 	failpoint.Reach("keeper.promote.writable-again")
 	switch {
@@ -191,11 +191,11 @@ func (k *Keeper) promoteOrRestoreStandby(
 	case err == nil && k.o.Never:
 		return nil
 	case err == nil:
-		return k.o.Server.Unpair(ctx)
+		return k.o.Server.DisableSync(ctx)
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), control.CheckLimit)
 	defer cancel()
-	again := arbiter.Pair{Group: k.o.Group, Boot: k.o.Boot, Epoch: epoch, Partner: g.Data.Partner, Life: g.Data.Life, Seen: g.Data.Serial + 1}
+	again := arbiter.AddStandby{Group: k.o.Group, Boot: k.o.Boot, Epoch: epoch, Standby: g.Data.Standby, RunID: g.Data.RunID, Seen: g.Data.Serial + 1}
 	return errors.Join(err, k.o.Agree(ctx, again))
 }
 

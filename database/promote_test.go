@@ -13,7 +13,7 @@ import (
 // crashingServer ends during its promotion.
 type crashingServer struct{ *server }
 
-func (s crashingServer) Open(ctx context.Context, _ bool) error {
+func (s crashingServer) Promote(ctx context.Context, _ bool) error {
 	return errors.Join(errors.New("connection lost"), s.Kill(ctx))
 }
 

@@ -38,22 +38,22 @@ type proving struct {
 	record arbiter.Record
 	newest arbiter.Heartbeat
 
-	standing atomic.Pointer[dbstate.Standing] // the last that the keeper got
+	groupState atomic.Pointer[dbstate.GroupState] // the last that the keeper got
 }
 
-func (b *proving) Tell(g dbstate.Standing) {
-	b.standing.Store(&g)
+func (b *proving) Tell(g dbstate.GroupState) {
+	b.groupState.Store(&g)
 	b.Keeper.Tell(g)
 }
 
 // newProving begins with the ledger's data, at epoch 3. Both copies are trusted, and have heartbeat 50.
-func newProving(t *testing.T, alone time.Duration, s dbstate.State, g dbstate.Standing) *proving {
+func newProving(t *testing.T, alone time.Duration, s dbstate.State, g dbstate.GroupState) *proving {
 	return newProvingAs(t, alone, s, g, func(p *prover) Driver { return p })
 }
 
 // newProvingAs gives the keeper a server that can do more than the prover.
 func newProvingAs(
-	t *testing.T, alone time.Duration, s dbstate.State, g dbstate.Standing, more func(*prover) Driver,
+	t *testing.T, alone time.Duration, s dbstate.State, g dbstate.GroupState, more func(*prover) Driver,
 ) *proving {
 	b := &proving{bench: &bench{tape: &tape{}}, newest: arbiter.Heartbeat{Data: "D", Epoch: 3, Number: 50}}
 	s.Copy, g.Data.Copies = "c1", "db1=c1 db2=c2"
@@ -66,9 +66,9 @@ func newProvingAs(
 		Version: arbiter.Version,
 		Nodes: map[string]arbiter.Node{
 			"db1": {Boot: bootOf("db1")},
-			"db2": {Boot: bootOf("db2"), Servers: arbiter.Servers(map[string]arbiter.Served{"orders": {Life: "life2", Copy: "c2", Facts: "{}"}})},
+			"db2": {Boot: bootOf("db2"), Servers: arbiter.Servers(map[string]arbiter.Served{"orders": {RunID: "life2", Copy: "c2", Facts: "{}"}})},
 		},
-		Groups: map[string]arbiter.Group{"orders": {Epoch: 3, Holder: bootOf(g.Data.Writer), Protection: arbiter.ProtectFence, Data: g.Data}},
+		Groups: map[string]arbiter.Group{"orders": {Epoch: 3, Holder: bootOf(g.Data.Primary), Protection: arbiter.ProtectFence, Data: g.Data}},
 	}
 	began := time.Now()
 	b.Keeper = NewKeeper(Options{
@@ -115,7 +115,7 @@ func (b *proving) tell() {
 	defer b.mu.Unlock()
 	in, other := b.record.Groups["orders"], two
 	other.Report.Copy = "c2"
-	g := dbstate.Standing{Self: "db1", Data: in.Data, Holds: in.Writes(), Members: []dbstate.Member{one, other},
+	g := dbstate.GroupState{Self: "db1", Data: in.Data, Holds: in.Writes(), Members: []dbstate.Member{one, other},
 		Heartbeat: b.newest}
 	if in.Holder.Node == "db1" {
 		g.Epoch = in.Epoch
@@ -130,18 +130,18 @@ func (b *proving) told() proof.Facts {
 
 func (b *proving) problem(p ...dbstate.Problem) { b.prover.set(func() { b.prover.state.Problems = p }) }
 
-func TestTheWriterCommitsAHeartbeatEverySecond(t *testing.T) {
+func TestThePrimaryCommitsAHeartbeatEverySecond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newProving(t, 5*time.Second, open, serving)
 		b.after(time.Millisecond)
 		first := b.told().Applied
 		want(t, b.after(10*time.Second))
-		if f := b.told(); !f.Beating || f.Data != "D" || first <= 50 || f.Applied != first+10 {
+		if f := b.told(); !f.HasHeartbeat || f.Data != "D" || first <= 50 || f.Applied != first+10 {
 			t.Errorf("%+v", f)
 		}
 		b.prover.set(func() { b.prover.commit = func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() } })
 		want(t, b.after(2*proof.Every-10*time.Millisecond))
-		if b.told().Beating {
+		if b.told().HasHeartbeat {
 			t.Error("no heartbeat has ended for two seconds, and the facts don't say so")
 		}
 		want(t, b.after(time.Minute)) // it waits for a lock or a disk, not for the partner
@@ -154,14 +154,14 @@ func TestKilledWaitsDoNotResetAloneAfter(t *testing.T) {
 		b.after(time.Second)
 		b.prover.set(func() { b.prover.commit = func(context.Context) error { return ErrUnconfirmed } })
 		want(t, b.after(5*time.Second))
-		if got := b.after(2 * time.Second); len(got) < 2 || got[0] != "ledger: arbiter.Alone" || got[1] != "server: unpair" {
+		if got := b.after(2 * time.Second); len(got) < 2 || got[0] != "ledger: arbiter.DropStandby" || got[1] != "server: unpair" {
 			t.Errorf("the writer doesn't go on alone: %q", got)
 		}
 	})
 }
 
-func TestWhatBreaksThePromiseEndsThePartnership(t *testing.T) {
-	stranger := func(b *proving) {
+func TestWhatBreaksThePromiseEndsTheStandbyRole(t *testing.T) {
+	outsider := func(b *proving) {
 		b.prover.set(func() {
 			b.prover.state.Answering = append(slices.Clone(open.Answering), netip.MustParseAddr("10.0.0.9"))
 		})
@@ -172,16 +172,16 @@ func TestWhatBreaksThePromiseEndsThePartnership(t *testing.T) {
 		change func(*proving)
 		want   []string
 	}{
-		"a setting":                   {time.Minute, setting, []string{"ledger: arbiter.Alone", "server: unpair"}},
-		"a stranger":                  {time.Minute, stranger, []string{"ledger: arbiter.Alone", "server: unpair"}},
-		"a setting, and never alone":  {0, setting, []string{"ledger: arbiter.Alone"}},
-		"a stranger, and never alone": {0, stranger, []string{"ledger: arbiter.Alone"}},
+		"a setting":                   {time.Minute, setting, []string{"ledger: arbiter.DropStandby", "server: unpair"}},
+		"a stranger":                  {time.Minute, outsider, []string{"ledger: arbiter.DropStandby", "server: unpair"}},
+		"a setting, and never alone":  {0, setting, []string{"ledger: arbiter.DropStandby"}},
+		"a stranger, and never alone": {0, outsider, []string{"ledger: arbiter.DropStandby"}},
 		"no wait, and never alone": {0, func(b *proving) {
 			b.prover.set(func() { b.prover.state.Waits, b.prover.state.Answering = false, nil })
-		}, []string{"ledger: arbiter.Alone", "server: open wait=true"}},
+		}, []string{"ledger: arbiter.DropStandby", "server: open wait=true"}},
 		"a setting that can be mended": {time.Minute, func(b *proving) {
-			b.problem(dbstate.Problem{Text: "sync_binlog is 0", Breaks: true, Mendable: true})
-		}, []string{"ledger: arbiter.Alone", "server: unpair", "server: mend", "server: pair with db2", "ledger: arbiter.Pair"}},
+			b.problem(dbstate.Problem{Text: "sync_binlog is 0", Breaks: true, Fixable: true})
+		}, []string{"ledger: arbiter.DropStandby", "server: unpair", "server: mend", "server: pair with db2", "ledger: arbiter.AddStandby"}},
 		"a warning": {time.Minute, func(b *proving) {
 			b.problem(dbstate.Problem{Text: "nearly full", Warns: true})
 		}, nil},
@@ -203,7 +203,7 @@ func TestAfterAGapInTheLogNoReplicaIsTrusted(t *testing.T) {
 		b := newProving(t, time.Minute, open, serving)
 		b.after(time.Second)
 		b.prover.set(func() { b.prover.commit = func(context.Context) error { return ErrNotLogged } })
-		want(t, b.after(time.Second), "ledger: arbiter.Alone", "server: unpair")
+		want(t, b.after(time.Second), "ledger: arbiter.DropStandby", "server: unpair")
 		b.prover.set(func() { b.prover.commit = nil })
 		want(t, b.after(time.Minute))
 		if d := b.data(); d.Copies != "db1=c1" {
@@ -241,7 +241,7 @@ func TestAGapThatOnlyHeartbeatsShowLastsWhileNobodyAnswers(t *testing.T) {
 	})
 }
 
-func TestAPartnerWithAFilterNeedsANewCopy(t *testing.T) {
+func TestAStandbyWithAFilterNeedsANewCopy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newProving(t, time.Minute, replica, follows)
 		b.problem(dbstate.Problem{Text: "it has a filter", Breaks: true, Gap: true})
@@ -251,7 +251,7 @@ func TestAPartnerWithAFilterNeedsANewCopy(t *testing.T) {
 		}
 		b.problem()
 		want(t, b.after(time.Minute))
-		if d := b.data(); d.Partner != "" || d.Trusts("db1", "c1") {
+		if d := b.data(); d.Standby != "" || d.Trusts("db1", "c1") {
 			t.Errorf("%+v", d)
 		}
 		if err := b.RebuildFrom(t.Context(), emptyCopy); err != nil {
@@ -264,7 +264,7 @@ func TestAPartnerWithAFilterNeedsANewCopy(t *testing.T) {
 	})
 }
 
-func TestAPlannedMoveLooksOnceMore(t *testing.T) {
+func TestAPlannedMoveChecksOnceMore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newProving(t, time.Minute, open, serving)
 		b.after(1100 * time.Millisecond)
@@ -272,11 +272,11 @@ func TestAPlannedMoveLooksOnceMore(t *testing.T) {
 		if err := b.Demote(t.Context(), time.Second, true); !errors.Is(err, ErrKept) {
 			t.Errorf("it ended with %v", err)
 		}
-		want(t, b.after(time.Minute), "ledger: arbiter.Alone", "server: unpair")
+		want(t, b.after(time.Minute), "ledger: arbiter.DropStandby", "server: unpair")
 	})
 }
 
-func TestAWriterIsItsData(t *testing.T) {
+func TestAPrimaryIsItsData(t *testing.T) {
 	for name, row := range map[string]struct {
 		row           dbstate.Heartbeat
 		copy          string
@@ -302,7 +302,7 @@ func TestAWriterIsItsData(t *testing.T) {
 				b.newest.Last = row.stopped
 				b.tell()
 				b.prover.set(func() {
-					b.prover.row, b.prover.state = row.row, dbstate.State{Up: true, Writable: row.running, Life: "new", Copy: row.copy}
+					b.prover.row, b.prover.state = row.row, dbstate.State{Up: true, Writable: row.running, RunID: "new", Copy: row.copy}
 				})
 				did := b.after(4 * time.Second)
 				if opened := b.Report().Writable; opened != row.open || (b.Fault() == "") != row.open {
@@ -311,7 +311,7 @@ func TestAWriterIsItsData(t *testing.T) {
 				if row.open { // commits wait for db2 until then
 					b.after(time.Minute)
 				}
-				if d := b.data(); !row.open && d.Partner != "db2" || row.open && !d.Trusts("db1", row.copy) {
+				if d := b.data(); !row.open && d.Standby != "db2" || row.open && !d.Trusts("db1", row.copy) {
 					t.Errorf("%+v", d)
 				}
 			})
@@ -319,7 +319,7 @@ func TestAWriterIsItsData(t *testing.T) {
 	}
 }
 
-func TestADumpThatIsLoadedIntoTheWriterClosesNothing(t *testing.T) {
+func TestADumpThatIsLoadedIntoThePrimaryClosesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newProving(t, time.Minute, open, serving)
 		b.after(1100 * time.Millisecond)
@@ -347,10 +347,10 @@ func TestAnApplierThatStandsIsReported(t *testing.T) {
 	})
 }
 
-func TestWithNeverAloneCommitsWaitWithoutAPartner(t *testing.T) {
+func TestWithNeverAloneCommitsWaitWithoutAStandby(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, s := serving, open
-		g.Data.Partner, g.Data.Life, s.Waits, s.Answering = "", "", false, nil
+		g.Data.Standby, g.Data.RunID, s.Waits, s.Answering = "", "", false, nil
 		want(t, newProving(t, 0, s, g).after(time.Minute), "server: open wait=true")
 	})
 }

@@ -44,14 +44,14 @@ func (k *Keeper) RebuildFrom(ctx context.Context, get func() (io.ReadCloser, err
 	}
 	defer k.copies.requested.Unlock()
 	defer k.copies.preparing.Clear()
-	gauge.Wait(gauge.With(ctx, &k.copies.preparing), preparing(k.view().Standing()))
+	gauge.Wait(gauge.With(ctx, &k.copies.preparing), preparing(k.view().GroupState()))
 	if k.view().GapMayEnd() {
 		if err := k.endGap(ctx, get); err != nil {
 			return err
 		}
 	}
 	m := k.view()
-	began := m.Standing()
+	began := m.GroupState()
 	if err := m.WhyNoCopy(); err != nil {
 		return err
 	}
@@ -71,8 +71,8 @@ func (k *Keeper) RebuildFrom(ctx context.Context, get func() (io.ReadCloser, err
 var errRebuilding = errors.New("another rebuild is running on this node; solevip db status shows its progress")
 
 // preparing is the phase before the first byte.
-func preparing(g dbstate.Standing) string {
-	return g.Data.Writer + " is preparing the base backup (a checkpoint, or a local clone)"
+func preparing(g dbstate.GroupState) string {
+	return g.Data.Primary + " is preparing the base backup (a checkpoint, or a local clone)"
 }
 
 // endGap begins a copy and throws it away. That ends the gap of a log that was reset. The copy itself
@@ -92,7 +92,7 @@ func (k *Keeper) endGap(ctx context.Context, get func() (io.ReadCloser, error)) 
 
 // rebuild calls replace to install a copy, given the ledger's state when the copy began. Replace
 // may advance that state once it has verified the copy.
-func (k *Keeper) rebuild(ctx context.Context, began *dbstate.Standing, replace func(context.Context) error) error {
+func (k *Keeper) rebuild(ctx context.Context, began *dbstate.GroupState, replace func(context.Context) error) error {
 	if err := k.acquire(ctx); err != nil {
 		return err
 	}
@@ -101,7 +101,7 @@ func (k *Keeper) rebuild(ctx context.Context, began *dbstate.Standing, replace f
 }
 
 // replaceData is [Keeper.rebuild] for the owner of the role lane.
-func (k *Keeper) replaceData(ctx context.Context, began *dbstate.Standing, replace func(context.Context) error) error {
+func (k *Keeper) replaceData(ctx context.Context, began *dbstate.GroupState, replace func(context.Context) error) error {
 	if err := cmp.Or(k.view().WhyNotReplica(), k.view().WhyNoCopy()); err != nil {
 		return err
 	}
@@ -130,12 +130,12 @@ func (k *Keeper) replaceData(ctx context.Context, began *dbstate.Standing, repla
 
 // copyKeys only logs a failure, because the new data are good without the primary's certificate.
 func (k *Keeper) copyKeys(ctx context.Context) {
-	g := k.view().Standing()
-	if k.o.CopyKeys == nil || g.Data.Writer == g.Self {
+	g := k.view().GroupState()
+	if k.o.CopyKeys == nil || g.Data.Primary == g.Self {
 		return
 	}
-	gauge.Wait(ctx, "comparing the certificate and keys with those of "+g.Data.Writer)
-	if err := k.o.CopyKeys(ctx, g.Data.Writer); err != nil {
+	gauge.Wait(ctx, "comparing the certificate and keys with those of "+g.Data.Primary)
+	if err := k.o.CopyKeys(ctx, g.Data.Primary); err != nil {
 		k.o.Log.Warn("could not copy the primary's certificate and keys; clients that verify the server may fail here",
 			"error", err, "next", "on this node, run: solevip db init "+k.o.Group)
 	}
@@ -166,7 +166,7 @@ func (k *Keeper) CheckRebuild(ctx context.Context, backup bool) (dataDir string,
 	switch m := k.view(); {
 	case backup:
 		err = cmp.Or(m.WhyNoCopy(), m.WhyNoBackup())
-	case m.Standing().Sealed || !m.GapMayEnd():
+	case m.GroupState().Sealed || !m.GapMayEnd():
 		err = m.WhyNoCopy()
 	}
 	if err = cmp.Or(k.view().WhyNotReplica(), err); err != nil {
@@ -179,7 +179,7 @@ func (k *Keeper) CheckRebuild(ctx context.Context, backup bool) (dataDir string,
 var ErrCopyNotTrusted = errors.New("the rebuild finished, but the ledger refused to register the new data")
 
 // trustNewCopy forgets what was known of the old data. The copy began when the group stood as g.
-func (k *Keeper) trustNewCopy(ctx context.Context, g dbstate.Standing) error {
+func (k *Keeper) trustNewCopy(ctx context.Context, g dbstate.GroupState) error {
 	failpoint.Reach("keeper.rebuild.started")
 	k.record(control.Rebuilt{Distrusts: g.Data.Distrusts})
 	k.check(ctx)
@@ -201,7 +201,7 @@ func (k *Keeper) Vouch(ctx context.Context) error {
 	s := k.check(ctx)
 	if m := k.view(); (m.ReplicatesOnlyIfVouched() || m.CanCompare()) && m.WhyNoCopy() == nil {
 		err := k.withPrograms(ctx, func(ctx context.Context) error { return k.follow(ctx, m) })
-		if k.record(control.Compared{Epoch: m.Standing().Data.Epoch, Outcome: outcome(err)}); err != nil {
+		if k.record(control.Compared{Epoch: m.GroupState().Data.Epoch, Outcome: outcome(err)}); err != nil {
 			return k.keepQuote(err)
 		}
 		s = k.check(ctx)

@@ -17,18 +17,18 @@ func (k *Keeper) rebuildAutomatically(ctx context.Context, m *control.Machine) e
 	if _, err := k.o.Server.CheckReplace(ctx); err != nil {
 		return err
 	}
-	g := m.Standing()
+	g := m.GroupState()
 	return k.replaceData(ctx, &g, func(ctx context.Context) error {
 		gauge.Wait(ctx, preparing(g))
 		// Only the transfer is given up. A copy that has arrived is put in place.
 		receiving, stop := cancelWhen(ctx, control.CheckEvery, func() error {
-			if !k.view().MayRebuild(g.Data.Writer, m.State().Copy) {
+			if !k.view().MayRebuild(g.Data.Primary, m.State().Copy) {
 				return context.Canceled
 			}
 			return nil
 		})
 		defer stop()
-		stream, err := k.o.Copy(receiving, g.Data.Writer)
+		stream, err := k.o.Copy(receiving, g.Data.Primary)
 		if err != nil {
 			return err
 		}
@@ -43,7 +43,7 @@ func (k *Keeper) rebuildAutomatically(ctx context.Context, m *control.Machine) e
 
 // forkBefore returns the position after which a previous primary has sent all of the errant
 // transactions, or "" if there is none.
-func (k *Keeper) forkBefore(errant *Extra, m *control.Machine) string {
+func (k *Keeper) forkBefore(errant *Errant, m *control.Machine) string {
 	if errant == nil {
 		return ""
 	}

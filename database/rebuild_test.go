@@ -21,9 +21,9 @@ type ahead struct {
 	isTail bool
 }
 
-func (s ahead) IsTail(_ Extra, fork string) bool { return s.isTail && fork == "7" }
+func (s ahead) IsTail(_ Errant, fork string) bool { return s.isTail && fork == "7" }
 
-func (s ahead) Renew(ctx context.Context, from io.Reader, _ Extra, _ string) error {
+func (s ahead) Renew(ctx context.Context, from io.Reader, _ Errant, _ string) error {
 	if _, err := io.ReadAll(from); err != nil {
 		return err
 	}
@@ -34,13 +34,13 @@ var former = dbstate.Member{Peer: dbstate.Peer{Node: "db3", Address: netip.MustP
 
 // afterRejoin is the ledger's record when db3 has become the standby of db2.
 var afterRejoin = arbiter.Data{
-	Writer: "db2", Epoch: 4, Partner: "db3", Promotions: `[{"previous": "db3", "position": "9"}, {"previous": "db3", "position": "7"}]`,
+	Primary: "db2", Epoch: 4, Standby: "db3", Promotions: `[{"previous": "db3", "position": "9"}, {"previous": "db3", "position": "7"}]`,
 }
 
 // thirdMember runs the keeper of db1 after db2 took over from db3. A copy takes a minute.
-func thirdMember(t *testing.T, change func(*dbstate.Standing, *ahead)) (*Keeper, *ahead, dbstate.Standing) {
-	s := &ahead{&server{tape: &tape{}, state: dbstate.State{Up: true, Life: "life1", Copy: "c1", Source: former.Address}, fails: map[string]error{"follow": &Extra{}}}, true}
-	g := dbstate.Standing{Self: "db1", Holds: true, Members: []dbstate.Member{one, two, former}, Data: arbiter.Data{Writer: "db2", Epoch: 4, Former: "db3", Clean: true, Position: "7"}}
+func thirdMember(t *testing.T, change func(*dbstate.GroupState, *ahead)) (*Keeper, *ahead, dbstate.GroupState) {
+	s := &ahead{&server{tape: &tape{}, state: dbstate.State{Up: true, RunID: "life1", Copy: "c1", Source: former.Address}, fails: map[string]error{"follow": &Errant{}}}, true}
+	g := dbstate.GroupState{Self: "db1", Holds: true, Members: []dbstate.Member{one, two, former}, Data: arbiter.Data{Primary: "db2", Epoch: 4, Former: "db3", Clean: true, Position: "7"}}
 	g.Members[1].Fresh = true
 	change(&g, s)
 	began := time.Now()
@@ -70,23 +70,23 @@ func (s ahead) copiesWithin(d time.Duration) int {
 
 func TestAThirdMemberTakesACopyByItself(t *testing.T) {
 	for name, row := range map[string]struct {
-		change func(*dbstate.Standing, *ahead)
+		change func(*dbstate.GroupState, *ahead)
 		copies int
 	}{
-		"its tail was never acknowledged": {func(*dbstate.Standing, *ahead) {}, 1},
-		"somebody accepted a loss":        {func(g *dbstate.Standing, _ *ahead) { g.Data.Clean = false }, 0},
-		"it has other transactions":       {func(_ *dbstate.Standing, s *ahead) { s.isTail = false }, 0},
-		"it followed another server":      {func(_ *dbstate.Standing, s *ahead) { s.state.Source = netip.AddrPort{} }, 0},
-		"it is the ledger's partner":      {func(g *dbstate.Standing, _ *ahead) { g.Data.Partner = "db1" }, 0},
-		"its copy isn't trusted":          {func(g *dbstate.Standing, _ *ahead) { g.Data.Copies = "db2=c2" }, 0},
-		"the primary doesn't report": {func(g *dbstate.Standing, _ *ahead) {
+		"its tail was never acknowledged": {func(*dbstate.GroupState, *ahead) {}, 1},
+		"somebody accepted a loss":        {func(g *dbstate.GroupState, _ *ahead) { g.Data.Clean = false }, 0},
+		"it has other transactions":       {func(_ *dbstate.GroupState, s *ahead) { s.isTail = false }, 0},
+		"it followed another server":      {func(_ *dbstate.GroupState, s *ahead) { s.state.Source = netip.AddrPort{} }, 0},
+		"it is the ledger's partner":      {func(g *dbstate.GroupState, _ *ahead) { g.Data.Standby = "db1" }, 0},
+		"its copy isn't trusted":          {func(g *dbstate.GroupState, _ *ahead) { g.Data.Copies = "db2=c2" }, 0},
+		"the primary doesn't report": {func(g *dbstate.GroupState, _ *ahead) {
 			g.Members[1].Fresh = false
 		}, 0},
-		"the previous primary is back":           {func(g *dbstate.Standing, _ *ahead) { g.Data = afterRejoin }, 1},
-		"it followed a member that never failed": {func(g *dbstate.Standing, s *ahead) { g.Data, s.state.Source = afterRejoin, two.Address }, 0},
-		"an earlier old copy is kept":            {func(_ *dbstate.Standing, s *ahead) { s.state.Rebuild.KeptCopy = "/data-auto" }, 0},
-		"maintenance is on":                      {func(g *dbstate.Standing, _ *ahead) { g.Maintenance = true }, 0},
-		"copies fail, and are tried less often":  {func(_ *dbstate.Standing, s *ahead) { s.fails["renew"] = errors.New("no room") }, 8},
+		"the previous primary is back":           {func(g *dbstate.GroupState, _ *ahead) { g.Data = afterRejoin }, 1},
+		"it followed a member that never failed": {func(g *dbstate.GroupState, s *ahead) { g.Data, s.state.Source = afterRejoin, two.Address }, 0},
+		"an earlier old copy is kept":            {func(_ *dbstate.GroupState, s *ahead) { s.state.Rebuild.KeptCopy = "/data-auto" }, 0},
+		"maintenance is on":                      {func(g *dbstate.GroupState, _ *ahead) { g.Maintenance = true }, 0},
+		"copies fail, and are tried less often":  {func(_ *dbstate.GroupState, s *ahead) { s.fails["renew"] = errors.New("no room") }, 8},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			_, s, _ := thirdMember(t, row.change)
@@ -99,7 +99,7 @@ func TestAThirdMemberTakesACopyByItself(t *testing.T) {
 
 func TestMaintenanceEndsACopyThatNobodyAskedFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		k, s, g := thirdMember(t, func(*dbstate.Standing, *ahead) {})
+		k, s, g := thirdMember(t, func(*dbstate.GroupState, *ahead) {})
 		time.Sleep(30 * time.Second)
 		g.Maintenance, g.Data.Former, g.Data.Clean = true, "", false // the former writer is back, too
 		k.Tell(g)

@@ -14,7 +14,7 @@ func TestAStalledPrimaryFailsOverPastABlockedReplay(t *testing.T) {
 			b, blocked := newProving(t, 5*time.Second, open, serving), ready
 			blocked.Applied, blocked.ReplayBlocked, blocked.SmallBacklog = 1, "a query", small
 			b.after(1100 * time.Millisecond)
-			b.partnerSays(blocked, nil)
+			b.standbySays(blocked, nil)
 			b.stalls(on(dbstate.OnStorage))
 			b.after(2 * defaultDownAfter)
 			if why := b.Fault(); (why != "") != small {

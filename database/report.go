@@ -14,7 +14,7 @@ type Report struct {
 	dbstate.State
 	At     time.Duration // when it was checked; 0: never yet
 	Doing  string        // what is being done, or why nothing is
-	Extra  *Extra        // what keeps it from following the primary
+	Errant *Errant       // what keeps it from following the primary
 	Stop   dbstate.Stop  // that an operator ordered
 	Serves bool          // it was promoted for an epoch, and no demotion has begun
 	Failed string        // how the last step failed; "" once one went well
@@ -53,7 +53,7 @@ func (k *Keeper) Report() Report {
 		s.Problems = slices.DeleteFunc(s.Problems, func(p dbstate.Problem) bool { return p.Code == problem.LoginsSlow })
 	}
 	return Report{
-		State: s.State, At: s.At, Doing: s.Doing, Extra: errantIn(s.Errant), Stop: s.Stop, Serves: s.Serves,
+		State: s.State, At: s.At, Doing: s.Doing, Errant: errantIn(s.Errant), Stop: s.Stop, Serves: s.Serves,
 		Failed: s.Failed, NotSetUp: s.NotSetUp,
 		AnswersHeld: s.Replies.Held, OldestWait: s.OldestWait, Copying: k.copies.progress(), Undecided: s.Undecided, Nominee: s.Nominee,
 		Notice: s.Notice,

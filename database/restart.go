@@ -8,15 +8,15 @@ import (
 
 // restart stops a server that refuses everybody in order, and starts it read-only.
 func (k *Keeper) restart(ctx context.Context) error {
-	g := k.view().Standing()
-	primary := g.Data.Writer == g.Self
+	g := k.view().GroupState()
+	primary := g.Data.Primary == g.Self
 	if primary {
 		defer k.enter(control.Restarting)()
 		k.endHeartbeat(ctx)
 	} else {
 		defer k.record(control.Ended{Phase: control.Withdrawal})
 		_ = k.withdraw(ctx) // a standby that can't be promoted is restarted even without a primary
-		if m := k.view(); m.RestartMustWait() || m.Standing().Maintenance {
+		if m := k.view(); m.RestartMustWait() || m.GroupState().Maintenance {
 			return context.Canceled
 		}
 	}

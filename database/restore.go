@@ -25,7 +25,7 @@ type RestoreCommand struct {
 type Backup struct {
 	Command RestoreCommand
 	Env     []string // for the command, as NAME=value
-	Writer  dbstate.Peer
+	Primary dbstate.Peer
 	// Describe decodes what [Seeder.Describe] says on the primary now.
 	Describe func(ctx context.Context, into any) error
 	// Identify fails unless the server has the primary's database. CatchUp has it follow, and returns
@@ -48,25 +48,25 @@ func (k *Keeper) Restore(ctx context.Context, c RestoreCommand, describe func(ct
 	}
 	defer k.copies.requested.Unlock()
 	m := k.view()
-	began, primary := m.Standing(), m.Primary()
+	began, primary := m.GroupState(), m.Primary()
 	return k.rebuild(ctx, &began, func(ctx context.Context) error {
 		if err := k.readyForBackup(ctx); err != nil {
 			return err
 		}
 		ctx, stop := cancelWhen(ctx, control.CheckEvery/10, func() error { // a failover waits for no backup
-			if g := k.view().Standing(); g.Data.Writer != primary.Node || g.Epoch != 0 || g.Data.IsDetached() {
+			if g := k.view().GroupState(); g.Data.Primary != primary.Node || g.Epoch != 0 || g.Data.IsDetached() {
 				return fmt.Errorf("%s is no longer the primary", primary.Node)
 			}
 			return nil
 		})
 		defer stop()
 		return k.o.Server.Restore(ctx, Backup{
-			Command: c, Writer: primary,
+			Command: c, Primary: primary,
 			Env:      []string{"SOLEVIP_GROUP=" + k.o.Group, "SOLEVIP_NODE=" + began.Self, "SOLEVIP_WRITER=" + primary.Node},
 			Describe: func(ctx context.Context, into any) error { return describe(ctx, primary.Node, into) },
 			Identify: func(ctx context.Context) error {
 				m := k.view()
-				began = m.Standing() // the server looks for earlier gaps after this, and the ledger refuses later ones
+				began = m.GroupState() // the server looks for earlier gaps after this, and the ledger refuses later ones
 				return cmp.Or(m.WhyNoCopy(), k.identify(ctx, began))
 			},
 			CatchUp: func(ctx context.Context) error { return k.catchUp(ctx, primary) },
@@ -77,14 +77,14 @@ func (k *Keeper) Restore(ctx context.Context, c RestoreCommand, describe func(ct
 // readyForBackup makes sure that a backup can be proved, and that nobody trusts it before that.
 func (k *Keeper) readyForBackup(ctx context.Context) error {
 	m := k.view()
-	g := m.Standing()
+	g := m.GroupState()
 	if err := m.WhyNoBackup(); err != nil || g.Data.CopyOf(g.Self) != arbiter.AnyCopy {
 		return err
 	}
 	return k.o.Agree(ctx, m.DistrustCommand())
 }
 
-func (k *Keeper) identify(ctx context.Context, g dbstate.Standing) error {
+func (k *Keeper) identify(ctx context.Context, g dbstate.GroupState) error {
 	switch row, err := k.o.Server.LastHeartbeat(ctx); {
 	case err != nil:
 		return fmt.Errorf("the backup's heartbeat: %w", err)
@@ -107,7 +107,7 @@ const (
 // it with the primary, so that must succeed once.
 func (k *Keeper) catchUp(ctx context.Context, primary dbstate.Peer) error {
 	first, _ := k.o.Server.LastHeartbeat(ctx)
-	goal := k.view().Standing().Heartbeat
+	goal := k.view().GroupState().Heartbeat
 	gauge.Steps(ctx, "the restored backup is catching up with "+primary.Node, goal.Number-min(first.Number, goal.Number))
 	var position string
 	var failures int
@@ -122,7 +122,7 @@ func (k *Keeper) catchUp(ctx context.Context, primary dbstate.Peer) error {
 		arrived := s.Connected && s.Source == primary.Address && row.Data == goal.Data && row.Number >= goal.Number
 		if arrived || s.Up && !s.Source.IsValid() || k.o.Clock()-moved >= standstill {
 			err := k.followOnce(ctx, primary)
-			if _, extra := errors.AsType[*Extra](err); extra {
+			if _, extra := errors.AsType[*Errant](err); extra {
 				return ErrNoAncestor
 			} else if err == nil && arrived {
 				return nil

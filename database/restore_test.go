@@ -23,7 +23,7 @@ func (p *prover) Restore(ctx context.Context, b Backup) error {
 		return context.Cause(ctx)
 	case <-time.After(time.Minute):
 	}
-	p.set(func() { p.state = dbstate.State{Up: true, Life: "restored", Copy: "backup"} })
+	p.set(func() { p.state = dbstate.State{Up: true, RunID: "restored", Copy: "backup"} })
 	if err := b.Identify(ctx); err != nil {
 		return err
 	}
@@ -57,13 +57,13 @@ func TestABackupIsTrustedOnlyOnceItHasCaughtUp(t *testing.T) {
 		"it catches up":                 {"D", nil, catchesUp, ""},
 		"it never does":                 {"D", nil, func(*proving) {}, "no progress"},
 		"it is of another database":     {"E", nil, catchesUp, "another database"},
-		"it has what the writer lacks":  {"D", &Extra{}, catchesUp, "abandoned timeline"},
+		"it has what the writer lacks":  {"D", &Errant{}, catchesUp, "abandoned timeline"},
 		"the writer refuses it":         {"D", errors.New("refused"), catchesUp, "refused"},
 		"the log gets a gap meanwhile":  {"D", nil, record(func(d *arbiter.Data) { d.Distrusts++ }), "refused to register"},
-		"another node writes meanwhile": {"D", nil, record(func(d *arbiter.Data) { d.Writer = "db3" }), "no longer the primary"},
+		"another node writes meanwhile": {"D", nil, record(func(d *arbiter.Data) { d.Primary = "db3" }), "no longer the primary"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			b := newProving(t, time.Second, dbstate.State{Up: true, Life: "life1"}, dbstate.Standing{Data: arbiter.Data{Writer: "db2", Epoch: 3}})
+			b := newProving(t, time.Second, dbstate.State{Up: true, RunID: "life1"}, dbstate.GroupState{Data: arbiter.Data{Primary: "db2", Epoch: 3}})
 			b.after(time.Second)
 			b.prover.set(func() {
 				b.prover.row, b.prover.fails["follow"] = dbstate.Heartbeat{Data: row.data, Number: 20}, row.follow
@@ -85,7 +85,7 @@ func TestABackupIsTrustedOnlyOnceItHasCaughtUp(t *testing.T) {
 	}
 }
 
-func TestTheWritersDataRecordEachGapUntilItsEnd(t *testing.T) {
+func TestThePrimarysDataRecordEachGapUntilItsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newProving(t, 5*time.Second, open, serving)
 		marksIn := func(d time.Duration) (names []string) {

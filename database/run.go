@@ -85,14 +85,14 @@ func (k *Keeper) AwaitDetached(ctx context.Context) error {
 	return nil
 }
 
-func (k *Keeper) detached() bool { return k.view().Standing().Data.IsDetached() }
+func (k *Keeper) detached() bool { return k.view().GroupState().Data.IsDetached() }
 
 // awaitCheck returns when the next check is due, and reports whether an event asked for it.
 func (k *Keeper) awaitCheck(ctx context.Context, tick <-chan time.Time, soon time.Duration) (asked bool) {
 	// A replica connects a moment after its step, and no event says when. So checks come sooner while
 	// the group has no standby, except during a step, which is followed by one.
 	var early <-chan time.Time
-	if g := k.view().Standing(); soon < control.CheckEvery && g.Holds && g.Data.Partner == "" && k.lanes.Role.Idle() {
+	if g := k.view().GroupState(); soon < control.CheckEvery && g.Holds && g.Data.Standby == "" && k.lanes.Role.Idle() {
 		early = time.After(soon)
 	}
 	for {

@@ -63,7 +63,7 @@ func (h *replyHold) takeCensus(ctx context.Context, connections bool) *hold.Cens
 		return nil
 	}
 	c := &hold.Census{Sessions: sessions}
-	for _, m := range h.view().Standing().Members {
+	for _, m := range h.view().GroupState().Members {
 		c.Members = append(c.Members, m.Address.Addr().Unmap().WithZone(""))
 	}
 	if connections {

@@ -53,7 +53,7 @@ func (s *server) fail(verb string, err error) {
 
 var errHangs = errors.New("hangs")
 
-func (s *server) Look(context.Context) dbstate.State {
+func (s *server) Check(context.Context) dbstate.State {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if time.Now().Before(s.busy) {
@@ -65,39 +65,39 @@ func (s *server) Look(context.Context) dbstate.State {
 	return s.state
 }
 
-// missesLooks has the server answer no look for a while.
-func (s *server) missesLooks(d time.Duration) {
+// missesChecks has the server answer no look for a while.
+func (s *server) missesChecks(d time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.busy = time.Now().Add(d)
 }
 
 func (s *server) Start(ctx context.Context, r Role) error {
-	return s.do(ctx, fmt.Sprintf("start as %d", r), func(s *dbstate.State) { s.Up, s.Life = true, s.Life+"+" })
+	return s.do(ctx, fmt.Sprintf("start as %d", r), func(s *dbstate.State) { s.Up, s.RunID = true, s.RunID+"+" })
 }
 
-func (s *server) Pair(ctx context.Context, p dbstate.Peer) error {
+func (s *server) EnableSync(ctx context.Context, p dbstate.Peer) error {
 	return s.do(ctx, "pair with "+p.Node, func(s *dbstate.State) { s.Waits = true })
 }
 
-func (s *server) Unpair(ctx context.Context) error {
+func (s *server) DisableSync(ctx context.Context) error {
 	return s.do(ctx, "unpair", func(s *dbstate.State) { s.Waits = false })
 }
 
-func (s *server) Complete(ctx context.Context) (dbstate.State, error) {
+func (s *server) CatchUp(ctx context.Context) (dbstate.State, error) {
 	err := s.do(ctx, "complete", func(*dbstate.State) {})
-	return s.Look(ctx), err
+	return s.Check(ctx), err
 }
 
-func (s *server) Open(ctx context.Context, wait bool) error {
+func (s *server) Promote(ctx context.Context, wait bool) error {
 	return s.do(ctx, fmt.Sprintf("open wait=%v", wait), func(s *dbstate.State) { s.Writable, s.Waits = true, wait })
 }
 
-func (s *server) Close(ctx context.Context, patient bool) error {
+func (s *server) Demote(ctx context.Context, patient bool) error {
 	return s.do(ctx, fmt.Sprintf("close patient=%v", patient), func(s *dbstate.State) { s.Writable = false })
 }
 
-func (s *server) Reopen(ctx context.Context) error {
+func (s *server) UndoDemote(ctx context.Context) error {
 	return s.do(ctx, "reopen", func(s *dbstate.State) { s.Writable = true })
 }
 
@@ -105,9 +105,9 @@ func (s *server) Kill(ctx context.Context) error {
 	return s.do(ctx, "kill", func(s *dbstate.State) { *s = dbstate.State{Process: dbstate.ProcessGone} })
 }
 
-func (s *server) Follow(ctx context.Context, w dbstate.Peer, partner bool) error {
-	return s.do(ctx, fmt.Sprintf("follow %s partner=%v", w.Node, partner), func(s *dbstate.State) {
-		s.Source, s.Connected, s.Applying, s.Acknowledges = w.Address, true, true, partner
+func (s *server) Follow(ctx context.Context, w dbstate.Peer, standby bool) error {
+	return s.do(ctx, fmt.Sprintf("follow %s partner=%v", w.Node, standby), func(s *dbstate.State) {
+		s.Source, s.Connected, s.Applying, s.Acknowledges = w.Address, true, true, standby
 	})
 }
 
@@ -150,7 +150,7 @@ func (s *server) LastHeartbeat(context.Context) (dbstate.Heartbeat, error) {
 
 func (s *server) HasReceived(context.Context, string) (bool, error) { return true, nil }
 
-func (s *server) Mend(ctx context.Context) error {
+func (s *server) Fix(ctx context.Context) error {
 	return s.do(ctx, "mend", func(s *dbstate.State) { s.Problems = nil })
 }
 
@@ -175,10 +175,10 @@ func (*server) Flush(context.Context) error                  { return nil }
 func (*server) Drain(context.Context) error                  { return nil }
 func (*server) StepDown(context.Context)                     {}
 func (*server) Trim(context.Context, string) error           { return nil }
-func (*server) IsTail(Extra, string) bool                    { return false }
+func (*server) IsTail(Errant, string) bool                   { return false }
 func (*server) CheckReplace(context.Context) (string, error) { return "", nil }
 func (*server) Upkeep(context.Context, dbstate.Task) error   { return errors.ErrUnsupported }
 
-func (*server) WatchPartner(context.Context, dbstate.Peer) (PartnerWatch, error) {
-	return partnerWatch{}, nil
+func (*server) OpenStandbyWatch(context.Context, dbstate.Peer) (StandbyWatch, error) {
+	return standbyWatch{}, nil
 }

@@ -66,9 +66,9 @@ type Content struct {
 // ErrStillWaits refuses to detach a replica while the primary's commits would wait for it for ever.
 var ErrStillWaits = errors.New("the primary's commits still wait for this server: run solevip db detach on the primary first")
 
-// OpenStep makes the primary writable for [Installer.Detach]. The server is read-only if nobody held the
+// PromoteStep makes the primary writable for [Installer.Detach]. The server is read-only if nobody held the
 // group, or if it was started by hand since.
-func OpenStep(s Lifecycle) Step {
+func PromoteStep(s Lifecycle) Step {
 	return Step{Text: "make the server writable", Do: func(ctx context.Context) error {
 		switch state := AwaitAnswer(ctx, s); {
 		case !state.Up:
@@ -76,10 +76,10 @@ func OpenStep(s Lifecycle) Step {
 		case state.Writable: // the keeper promoted it since the plan was made; Complete would demote it
 			return nil
 		}
-		if _, err := s.Complete(ctx); err != nil {
+		if _, err := s.CatchUp(ctx); err != nil {
 			return err
 		}
-		return s.Open(ctx, false)
+		return s.Promote(ctx, false)
 	}}
 }
 
@@ -93,7 +93,7 @@ func AwaitAnswer(ctx context.Context, s Probe) dbstate.State {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
 	for {
-		if state := s.Look(ctx); state.Up || !sleep.For(ctx, control.CheckEvery/10) {
+		if state := s.Check(ctx); state.Up || !sleep.For(ctx, control.CheckEvery/10) {
 			return state
 		}
 	}

@@ -37,11 +37,11 @@ func (k *Keeper) runStep(ctx context.Context, a control.RunStep) {
 // command to the ledger quotes the epoch.
 func (k *Keeper) perform(ctx context.Context, step control.Step, log *slog.Logger) (goal string, err error) {
 	m := k.view()
-	g := m.Standing()
+	g := m.GroupState()
 	switch step {
 	case control.Start:
 		log.Info("starting the database server")
-		if g.Data.Writer == g.Self { // crash recovery may take long, and a failover cancels it
+		if g.Data.Primary == g.Self { // crash recovery may take long, and a failover cancels it
 			var end context.CancelFunc
 			ctx, end = gauge.Patient(ctx)
 			defer end()
@@ -58,7 +58,7 @@ func (k *Keeper) perform(ctx context.Context, step control.Step, log *slog.Logge
 		case step == control.ReplaceStandby:
 			goal = "replace the synchronous standby"
 			log.Info("replacing the synchronous standby",
-				"step", string(step), "from", g.Data.Partner, "to", m.Nominee())
+				"step", string(step), "from", g.Data.Standby, "to", m.Nominee())
 		case m.WaitsForStandby(k.o.Clock()) > 0:
 			log.Info("commits keep waiting for the next synchronous standby")
 		case m.StandbyLeaves():
@@ -80,15 +80,15 @@ func (k *Keeper) perform(ctx context.Context, step control.Step, log *slog.Logge
 	case control.EnableSync:
 		log.Warn("re-enabling synchronous replication")
 		if err = k.verifyPrimaryData(ctx); err == nil {
-			err = k.o.Server.Open(ctx, true)
+			err = k.o.Server.Promote(ctx, true)
 		}
 		return "enable synchronous replication", err
 	case control.DisableSync:
 		log.Info("disabling synchronous replication")
-		return "switch to asynchronous commits", k.o.Server.Unpair(ctx)
+		return "switch to asynchronous commits", k.o.Server.DisableSync(ctx)
 	case control.Distrust:
 		log.Warn("replication may have skipped writes; the affected replicas need a rebuild")
-		if g.Data.Writer == g.Self {
+		if g.Data.Primary == g.Self {
 			return "update the cluster state", k.dropStandby(ctx, g, true)
 		}
 		return "update the cluster state", k.o.Agree(ctx, m.DistrustCommand())
@@ -99,12 +99,12 @@ func (k *Keeper) perform(ctx context.Context, step control.Step, log *slog.Logge
 		return "start replication from the primary", k.withPrograms(ctx, func(ctx context.Context) error { return k.follow(ctx, m) })
 	case control.Unblock:
 		log.Warn("resuming replay, so that this standby can take over")
-		if _, err = k.o.Server.Complete(ctx); ctx.Err() != nil { // replay goes on without this step
+		if _, err = k.o.Server.CatchUp(ctx); ctx.Err() != nil { // replay goes on without this step
 			err = nil
 		}
 		return "resume replay", err
 	case control.Rebuild:
-		log.Warn("rebuilding this replica from the primary", "writer", g.Data.Writer)
+		log.Warn("rebuilding this replica from the primary", "writer", g.Data.Primary)
 		return "rebuild this replica", k.rebuildAutomatically(ctx, m)
 	case control.Restart:
 		log.Warn("restarting the database server")
@@ -122,10 +122,10 @@ func (k *Keeper) start(ctx context.Context) error {
 	if stop := k.stopped(); stop.Ordered {
 		return errors.New(stop.String())
 	}
-	g := k.view().Standing()
+	g := k.view().GroupState()
 	defer k.enter(control.Startup)()
-	if g.Data.Writer == g.Self {
-		return k.o.Server.Start(ctx, Writer)
+	if g.Data.Primary == g.Self {
+		return k.o.Server.Start(ctx, Primary)
 	}
 	if fork := g.Data.Fork(g.Self); fork != "" {
 		if err := k.o.Server.Trim(ctx, fork); err != nil {
@@ -138,11 +138,11 @@ func (k *Keeper) start(ctx context.Context) error {
 
 // dropStandby changes the ledger first: from then on no other node may take the group, and before
 // that no commit may end without the standby. With gap, no other copy stays trusted.
-func (k *Keeper) dropStandby(ctx context.Context, g dbstate.Standing, gap bool) error {
+func (k *Keeper) dropStandby(ctx context.Context, g dbstate.GroupState, gap bool) error {
 	if err := k.verifyPrimaryData(ctx); err != nil {
 		return err
 	}
-	drop := arbiter.Alone{Group: k.o.Group, Boot: k.o.Boot, Epoch: g.Epoch, Gap: gap, Seen: g.Data.Serial}
+	drop := arbiter.DropStandby{Group: k.o.Group, Boot: k.o.Boot, Epoch: g.Epoch, Gap: gap, Seen: g.Data.Serial}
 	if err := k.o.Agree(ctx, drop); err != nil {
 		return err
 	}
@@ -150,7 +150,7 @@ func (k *Keeper) dropStandby(ctx context.Context, g dbstate.Standing, gap bool) 
 	if now := k.o.Clock(); k.o.Never || k.view().WaitsForStandby(now) > 0 {
 		return nil
 	}
-	return k.o.Server.Unpair(ctx)
+	return k.o.Server.DisableSync(ctx)
 }
 
 // verifyPrimaryData fails if somebody has started the server writable with older data.
@@ -168,15 +168,15 @@ func (k *Keeper) verifyPrimaryData(ctx context.Context) error {
 // addStandby changes the server first. Once the ledger names the standby, that may take the group. So
 // by then it must have every commit, and each later one must wait for it.
 func (k *Keeper) addStandby(ctx context.Context, m *control.Machine, standby dbstate.Member, within time.Duration) error {
-	g, proved := m.Standing(), control.StandbyProved{Proof: m.BeginProof(k.o.Clock())}
+	g, proved := m.GroupState(), control.StandbyProved{Proof: m.BeginProof(k.o.Clock())}
 	awaited := m.Nominee() != "" || m.WaitsForStandby(k.o.Clock()) > 0 && !m.In(control.Swap)
 	limit, cancel := k.limitProof(ctx, within, awaited)
 	defer cancel()
-	err := k.o.Server.Pair(limit, standby.Peer)
+	err := k.o.Server.EnableSync(limit, standby.Peer)
 	if err == nil {
 		failpoint.Reach("keeper.add-standby.proved")
 		k.send(proved)
-		err = k.o.Agree(ctx, arbiter.Pair{Group: k.o.Group, Boot: k.o.Boot, Epoch: g.Epoch, Partner: standby.Node, Life: standby.Life, Seen: g.Data.Serial})
+		err = k.o.Agree(ctx, arbiter.AddStandby{Group: k.o.Group, Boot: k.o.Boot, Epoch: g.Epoch, Standby: standby.Node, RunID: standby.RunID, Seen: g.Data.Serial})
 	}
 	if err == nil || !m.DropsAfterFailedAdd(outcome(err).Cause) {
 		return err
@@ -216,12 +216,12 @@ func (k *Keeper) follow(ctx context.Context, m *control.Machine) error {
 }
 
 func (k *Keeper) fix(ctx context.Context, s dbstate.State, log *slog.Logger) error {
-	if slices.ContainsFunc(s.Problems, func(p dbstate.Problem) bool { return p.Mendable && (p.Breaks || p.Warns || p.Remedy != "") }) {
+	if slices.ContainsFunc(s.Problems, func(p dbstate.Problem) bool { return p.Fixable && (p.Breaks || p.Warns || p.Remedy != "") }) {
 		log.Warn("fixing a problem on the database server")
 	} else { // routine, as after a switchover
 		log.Info("solevip is handling a temporary condition on the database server; no action is needed")
 	}
-	return k.o.Server.Mend(ctx)
+	return k.o.Server.Fix(ctx)
 }
 
 // withPrograms does a step whose programs start the server or write to its data, unless a killed

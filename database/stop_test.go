@@ -47,13 +47,13 @@ func TestAStoppedServerStaysStoppedAndACrashedOneDoesNot(t *testing.T) {
 	})
 }
 
-func TestAStoppedWriterHandsOverWhenItsServerHasEnded(t *testing.T) {
+func TestAStoppedPrimaryHandsOverWhenItsServerHasEnded(t *testing.T) {
 	alone := serving
-	alone.Data.Partner, alone.Data.Life = "", ""
+	alone.Data.Standby, alone.Data.RunID = "", ""
 	restarted := serving
-	restarted.Data.Life = "an earlier one"
+	restarted.Data.RunID = "an earlier one"
 	for name, row := range map[string]struct {
-		g     dbstate.Standing
+		g     dbstate.GroupState
 		stop  dbstate.Stop
 		after time.Duration
 		moves bool
@@ -96,7 +96,7 @@ func TestALongWriteDoesNotKeepTheGroupOnAServerThatIsBeingStopped(t *testing.T) 
 	})
 }
 
-func TestAPartnerThatGetsTheGroupWhileItEndsIsNotKilled(t *testing.T) {
+func TestAStandbyThatGetsTheGroupWhileItEndsIsNotKilled(t *testing.T) {
 	for name, row := range map[string]struct {
 		state dbstate.State
 		done  []string
@@ -122,47 +122,47 @@ func TestAPartnerThatGetsTheGroupWhileItEndsIsNotKilled(t *testing.T) {
 	}
 }
 
-func TestTheFirstWriterIsNeverClosed(t *testing.T) {
+func TestTheFirstPrimaryIsNeverClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, 5*time.Second, dbstate.State{Up: true, Writable: true, Life: "life1"}, dbstate.Standing{Epoch: 1, Data: arbiter.Data{Writer: "db1"}})
+		b := newBench(t, 5*time.Second, dbstate.State{Up: true, Writable: true, RunID: "life1"}, dbstate.GroupState{Epoch: 1, Data: arbiter.Data{Primary: "db1"}})
 		want(t, b.after(time.Minute))
 		if err := b.Promote(t.Context(), 1); err != nil {
 			t.Error(err)
 		}
-		want(t, b.after(time.Minute), "ledger: open", "server: open wait=false")
+		want(t, b.after(time.Minute), "ledger: setprimary", "server: open wait=false")
 	})
 }
 
 func TestAServerThatTookAnothersPlaceIsClosedUntilItHasTheGroup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, 5*time.Second, dbstate.State{Up: true, Writable: true}, dbstate.Standing{Data: arbiter.Data{Writer: "db1", Former: "db2"}})
+		b := newBench(t, 5*time.Second, dbstate.State{Up: true, Writable: true}, dbstate.GroupState{Data: arbiter.Data{Primary: "db1", Former: "db2"}})
 		want(t, b.after(time.Minute), "server: close patient=false")
 	})
 }
 
 func TestACancelledCloseKillsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, 5*time.Second, dbstate.State{Up: true, Writable: true}, dbstate.Standing{Epoch: 3, Data: arbiter.Data{Writer: "db1", Epoch: 3}})
+		b := newBench(t, 5*time.Second, dbstate.State{Up: true, Writable: true}, dbstate.GroupState{Epoch: 3, Data: arbiter.Data{Primary: "db1", Epoch: 3}})
 		b.server.fail("close", errHangs)
 		want(t, b.after(time.Second), "server: close patient=false")
 		if err := b.Promote(context.Background(), 3); err != nil {
 			t.Error(err)
 		}
-		want(t, b.tape.take(), "server: complete", "ledger: open", "server: open wait=true")
+		want(t, b.tape.take(), "server: complete", "ledger: setprimary", "server: open wait=true")
 	})
 }
 
-func TestAStoppedWriterReportsItsFaultBeforeItsDemotionEnds(t *testing.T) {
+func TestAStoppedPrimaryReportsItsFaultBeforeItsDemotionEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alone := serving
-		alone.Data.Partner, alone.Data.Life = "", ""
+		alone.Data.Standby, alone.Data.RunID = "", ""
 		b := newBench(t, 5*time.Second, dbstate.State{}, alone)
-		var unfit atomic.Bool
-		b.o.Changed = func() { unfit.Store(b.Fault() != "") }
+		var ineligible atomic.Bool
+		b.o.Changed = func() { ineligible.Store(b.Fault() != "") }
 		b.Inherit(3)
 		b.server.becomes(dbstate.State{}, stopped)
 		b.after(time.Minute)
-		if err := b.Demote(t.Context(), time.Second, false); err != nil || !unfit.Load() {
+		if err := b.Demote(t.Context(), time.Second, false); err != nil || !ineligible.Load() {
 			t.Errorf("its node would ask for the group again; error: %v", err)
 		}
 	})

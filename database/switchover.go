@@ -20,7 +20,7 @@ type switchover struct {
 	needsStandby bool          // the operator asked for a move, not for an outage
 
 	control.Handover
-	watch PartnerWatch // nil if the standby's server can't be asked
+	watch StandbyWatch // nil if the standby's server can't be asked
 }
 
 // refusal is [ErrKept] with its reason.
@@ -30,12 +30,12 @@ func (r refusal) Error() string { return "the primary was not demoted: " + r.why
 
 func (r refusal) Unwrap() []error { return []error{ErrKept, r.why} }
 
-type beforeCloseKey struct{}
+type beforeDemoteKey struct{}
 
-// BeforeClose returns a context with which a switchover calls f when it has waited for the standby,
+// BeforeDemote returns a context with which a switchover calls f when it has waited for the standby,
 // and is about to demote the server. A switchover that is refused earlier never calls it.
-func BeforeClose(ctx context.Context, f func()) context.Context {
-	return context.WithValue(ctx, beforeCloseKey{}, f)
+func BeforeDemote(ctx context.Context, f func()) context.Context {
+	return context.WithValue(ctx, beforeDemoteKey{}, f)
 }
 
 // Leave is a planned [Keeper.Demote] that is never refused, for a daemon that ends. The standby and
@@ -56,7 +56,7 @@ func (s *switchover) run(ctx context.Context) error {
 		defer s.watch.Close()
 	}
 	demote := func(planned *switchover) error {
-		if before, _ := ctx.Value(beforeCloseKey{}).(func()); before != nil {
+		if before, _ := ctx.Value(beforeDemoteKey{}).(func()); before != nil {
 			before()
 		}
 		return k.demote(ctx, s.limit, planned)
@@ -115,7 +115,7 @@ func (s *switchover) lastCheck(ctx context.Context) error {
 	if why == "" {
 		return nil
 	}
-	err := k.dropStandby(ctx, m.Standing(), gap)
+	err := k.dropStandby(ctx, m.GroupState(), gap)
 	if err == nil && k.stopped().Ordered {
 		return nil
 	}
@@ -146,8 +146,8 @@ func (s *switchover) demoteOrUndo(ctx context.Context, epoch uint64) error {
 	}
 	again, cancel := context.WithTimeout(ctx, killLimit)
 	defer cancel()
-	g := k.view().Standing()
-	if replaced := g.Taken || g.Data.Epoch > epoch; replaced || k.o.Server.Reopen(again) != nil { // as after a pause
+	g := k.view().GroupState()
+	if replaced := g.Taken || g.Data.Epoch > epoch; replaced || k.o.Server.UndoDemote(again) != nil { // as after a pause
 		k.o.Admission.Close()
 		return k.forceReadOnly(again)
 	}

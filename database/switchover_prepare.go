@@ -162,7 +162,7 @@ func (s *switchover) whyUnfinished(begun []Work) error {
 // awaitStandby commits heartbeats until the standby has applied one within a moment. Without a new
 // write, an idle standby whose applier is blocked would seem caught up.
 func (s *switchover) awaitStandby(ctx context.Context) error {
-	if watch, err := s.k.o.Server.WatchPartner(ctx, s.Standby); err == nil {
+	if watch, err := s.k.o.Server.OpenStandbyWatch(ctx, s.Standby); err == nil {
 		s.watch = watch
 	} else {
 		s.k.o.Log.Info("can't query the standby directly; the switchover uses the reports of solevip on that node", "error", err)

@@ -31,7 +31,7 @@ func newRewindSource(t *testing.T, feeds func(since time.Duration, drained bool)
 			return feeds(time.Since(began), slices.Contains(b.tape.lines, "server: drain"))
 		}}
 	})
-	b.partnerSays(ready, func(g *dbstate.Standing) {
+	b.standbySays(ready, func(g *dbstate.GroupState) {
 		g.Members = append(g.Members, dbstate.Member{Peer: former.Peer, Alive: true})
 	})
 	b.after(1100 * time.Millisecond)

@@ -22,15 +22,15 @@ type mover struct {
 func (m mover) Flush(ctx context.Context) error { return m.do(ctx, "flush", func(*dbstate.State) {}) }
 func (m mover) Drain(ctx context.Context) error { return m.do(ctx, "drain", func(*dbstate.State) {}) }
 
-func (m mover) WatchPartner(context.Context, dbstate.Peer) (PartnerWatch, error) {
-	return partnerWatch{m.blocked}, nil
+func (m mover) OpenStandbyWatch(context.Context, dbstate.Peer) (StandbyWatch, error) {
+	return standbyWatch{m.blocked}, nil
 }
 
-type partnerWatch struct{ blocked bool }
+type standbyWatch struct{ blocked bool }
 
-func (partnerWatch) Close() {}
+func (standbyWatch) Close() {}
 
-func (w partnerWatch) AwaitApplied(ctx context.Context) error {
+func (w standbyWatch) AwaitApplied(ctx context.Context) error {
 	if w.blocked {
 		<-ctx.Done()
 	}
@@ -39,7 +39,7 @@ func (w partnerWatch) AwaitApplied(ctx context.Context) error {
 
 func newMoving(t *testing.T, blocked bool) *proving {
 	b := newProvingAs(t, 5*time.Second, open, serving, func(p *prover) Driver { return mover{p, blocked} })
-	b.partnerSays(ready, nil)
+	b.standbySays(ready, nil)
 	b.after(1100 * time.Millisecond)
 	return b
 }
@@ -58,7 +58,7 @@ func TestAMoveThatIsRefusedAgainAndAgainSeldomFlushes(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := newMoving(t, true)
 				if !row.applies {
-					b.partnerSays(stopped, nil)
+					b.standbySays(stopped, nil)
 				}
 				for end := time.Now().Add(5 * control.FlushPause / 2); time.Now().Before(end); {
 					if err := b.Demote(t.Context(), time.Second, true); !errors.Is(err, ErrKept) {
@@ -71,10 +71,10 @@ func TestAMoveThatIsRefusedAgainAndAgainSeldomFlushes(t *testing.T) {
 	}
 }
 
-func TestAStopDrainsAServerThatHasOnlyMissedALook(t *testing.T) {
+func TestAStopDrainsAServerThatHasOnlyMissedACheck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newMoving(t, false)
-		b.prover.missesLooks(3 * time.Second)
+		b.prover.missesChecks(3 * time.Second)
 		if b.after(2 * time.Second); b.Report().Up {
 			t.Fatal("no look was missed")
 		}
@@ -88,7 +88,7 @@ func TestAStopDrainsAServerThatHasOnlyMissedALook(t *testing.T) {
 func TestAStopWaitsOnlyBrieflyForAServerThatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newMoving(t, false)
-		b.prover.missesLooks(time.Hour)
+		b.prover.missesChecks(time.Hour)
 		b.after(2 * time.Second)
 		began := time.Now()
 		_ = b.Leave(t.Context(), 5*time.Second) // whether the close can be seen is not the matter
@@ -98,7 +98,7 @@ func TestAStopWaitsOnlyBrieflyForAServerThatHangs(t *testing.T) {
 	})
 }
 
-func TestAMoveKillsOnlyAServerThatHangsBesideAnAblePartner(t *testing.T) {
+func TestAMoveKillsOnlyAServerThatHangsBesideAnAbleStandby(t *testing.T) {
 	for name, row := range map[string]struct{ commits, able, moves bool }{
 		"it commits":            {commits: true, able: true},
 		"the partner can't":     {},
@@ -111,9 +111,9 @@ func TestAMoveKillsOnlyAServerThatHangsBesideAnAblePartner(t *testing.T) {
 					b.stalls(func(*dbstate.State) {})
 				}
 				if !row.able {
-					b.partnerSays(proof.Facts{}, nil)
+					b.standbySays(proof.Facts{}, nil)
 				}
-				b.prover.missesLooks(time.Hour)
+				b.prover.missesChecks(time.Hour)
 				b.after(2 * time.Second)
 				err := b.Demote(t.Context(), time.Second, true)
 				did := b.after(0)

@@ -20,15 +20,15 @@ func TestOnlyWhatWasNeverAcknowledgedIsTrimmed(t *testing.T) {
 		data  arbiter.Data
 		first string
 	}{
-		"its partner took over":     {arbiter.Data{Writer: "db2", Former: "db1", Clean: true}, "trim to 7"},
-		"somebody accepted a loss":  {arbiter.Data{Writer: "db2", Former: "db1"}, "start as 2"},
-		"another node wrote before": {arbiter.Data{Writer: "db2", Former: "db3", Clean: true}, "start as 2"},
-		"it is the writer":          {arbiter.Data{Writer: "db1", Former: "db2", Clean: true}, "start as 1"},
+		"its partner took over":     {arbiter.Data{Primary: "db2", Former: "db1", Clean: true}, "trim to 7"},
+		"somebody accepted a loss":  {arbiter.Data{Primary: "db2", Former: "db1"}, "start as 2"},
+		"another node wrote before": {arbiter.Data{Primary: "db2", Former: "db3", Clean: true}, "start as 2"},
+		"it is the writer":          {arbiter.Data{Primary: "db1", Former: "db2", Clean: true}, "start as 1"},
 	} {
 		s := trimming{&server{tape: &tape{}}}
 		k := NewKeeper(Options{Server: s})
 		row.data.Position = "7"
-		k.Tell(dbstate.Standing{Self: "db1", Data: row.data})
+		k.Tell(dbstate.GroupState{Self: "db1", Data: row.data})
 		err := k.start(t.Context())
 		if got := s.take(); err != nil || got[0] != "server: "+row.first {
 			t.Errorf("%s: %v, %v", name, got, err)

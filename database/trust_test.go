@@ -13,15 +13,15 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// A backup of a paired writer has the wait among its settings. A snapshot has its life and copy, too.
-func TestOlderDataThatWaitAreClosedAndKeepThePartner(t *testing.T) {
+// A backup of a paired primary has the wait among its settings. A snapshot has its life and copy, too.
+func TestOlderDataThatWaitAreClosedAndKeepTheStandby(t *testing.T) {
 	for name, row := range map[string]struct {
-		alone      time.Duration
-		life, copy string
+		alone       time.Duration
+		runID, copy string
 	}{
 		"a backup":                  {5 * time.Second, "new", "c9"},
 		"a backup, and never alone": {0, "new", "c9"},
-		"a snapshot":                {5 * time.Second, open.Life, "c1"},
+		"a snapshot":                {5 * time.Second, open.RunID, "c1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -32,29 +32,29 @@ func TestOlderDataThatWaitAreClosedAndKeepThePartner(t *testing.T) {
 				})
 				b.after(3 * time.Second)
 				b.prover.set(func() {
-					b.prover.row, b.prover.state = dbstate.Heartbeat{Data: "D", Number: 20}, dbstate.State{Up: true, Writable: true, Waits: true, Life: row.life, Copy: row.copy}
+					b.prover.row, b.prover.state = dbstate.Heartbeat{Data: "D", Number: 20}, dbstate.State{Up: true, Writable: true, Waits: true, RunID: row.runID, Copy: row.copy}
 				})
 				did := b.after(time.Minute)
-				if b.Report().Writable || b.Fault() == "" || b.data().Partner != "db2" {
-					t.Errorf("open: %v, fault %q, partner %q, after %q", b.Report().Writable, b.Fault(), b.data().Partner, did)
+				if b.Report().Writable || b.Fault() == "" || b.data().Standby != "db2" {
+					t.Errorf("open: %v, fault %q, partner %q, after %q", b.Report().Writable, b.Fault(), b.data().Standby, did)
 				}
 			})
 		})
 	}
 }
 
-// reportOfWriter has db1, which is a replica, hear facts of db2.
-func (b *proving) reportOfWriter(f proof.Facts) {
-	writer := two
-	writer.Report, writer.Fresh = arbiter.Served{Copy: "c2", Facts: f.String()}, true
-	b.Tell(dbstate.Standing{Self: "db1", Data: b.data(), Holds: true, Members: []dbstate.Member{one, writer}})
+// reportOfPrimary has db1, which is a replica, hear facts of db2.
+func (b *proving) reportOfPrimary(f proof.Facts) {
+	primary := two
+	primary.Report, primary.Fresh = arbiter.Served{Copy: "c2", Facts: f.String()}, true
+	b.Tell(dbstate.GroupState{Self: "db1", Data: b.data(), Holds: true, Members: []dbstate.Member{one, primary}})
 }
 
-func TestNobodyFollowsAWriterThatLacksWrites(t *testing.T) {
+func TestNobodyFollowsAPrimaryThatLacksWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newProving(t, time.Minute, replica, follows)
 		b.after(time.Second)
-		b.reportOfWriter(proof.Facts{Up: true, Lacks: "the data on db2 lack the writes of about 30 s"})
+		b.reportOfPrimary(proof.Facts{Up: true, Lacks: "the data on db2 lack the writes of about 30 s"})
 		b.prover.set(func() { b.prover.state.Connected = false })
 		want(t, b.after(time.Minute))
 	})
@@ -63,7 +63,7 @@ func TestNobodyFollowsAWriterThatLacksWrites(t *testing.T) {
 func TestACopyWaitsForWordThatTheGapIsOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newProving(t, time.Minute, replica, follows)
-		b.reportOfWriter(proof.Facts{Up: true, Open: true, Gap: true, Breaks: "the log was reset"})
+		b.reportOfPrimary(proof.Facts{Up: true, Writable: true, Gap: true, Breaks: "the log was reset"})
 		get := func() (io.ReadCloser, error) {
 			b.tape.add("a copy begins")
 			return io.NopCloser(nil), nil
@@ -72,7 +72,7 @@ func TestACopyWaitsForWordThatTheGapIsOver(t *testing.T) {
 			t.Error("a copy was made while the gap lasts")
 		}
 		b.tape.take()
-		time.AfterFunc(proof.Every, func() { b.reportOfWriter(proof.Facts{Up: true, Open: true}) })
+		time.AfterFunc(proof.Every, func() { b.reportOfPrimary(proof.Facts{Up: true, Writable: true}) })
 		if err := b.RebuildFrom(t.Context(), get); err != nil {
 			t.Error(err)
 		}
@@ -92,27 +92,27 @@ func TestWhatHappensToDetachedDataIsTheOperatorsMatter(t *testing.T) {
 		b.after(2 * time.Second)
 		b.prover.set(func() {
 			b.prover.row, b.prover.state = dbstate.Heartbeat{},
-				dbstate.State{Up: true, Writable: true, Life: "new", Copy: "c9"}
+				dbstate.State{Up: true, Writable: true, RunID: "new", Copy: "c9"}
 		})
 		b.after(2 * time.Second)
 		b.newest = b.Served("").Committed
 		if err := b.agree(t.Context(), arbiter.Detach{Node: "db1", Group: "orders", Epoch: 3, Operator: "ann", Undo: true, Seen: b.data().Serial}); err != nil {
 			t.Fatal(err)
 		}
-		if did := b.after(time.Minute); !b.Report().Writable || !b.told().Beating {
+		if did := b.after(time.Minute); !b.Report().Writable || !b.told().HasHeartbeat {
 			t.Errorf("fault %q, after %q", b.Fault(), did)
 		}
 	})
 }
 
-// A writer with a partner starts its server only in a claim, and a node with a fault claims nothing.
-func TestAWriterWhoseDataWerePutBackMayClaimAgain(t *testing.T) {
+// A primary with a standby starts its server only in a claim, and a node with a fault claims nothing.
+func TestAPrimaryWhoseDataWerePutBackMayClaimAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newProving(t, time.Minute, dbstate.State{}, serving)
 		b.after(time.Millisecond)
 		b.prover.set(func() {
 			b.prover.row, b.prover.state = dbstate.Heartbeat{Data: "D", Number: 49},
-				dbstate.State{Up: true, Life: "new", Copy: "c9"}
+				dbstate.State{Up: true, RunID: "new", Copy: "c9"}
 		})
 		b.after(4 * time.Second)
 		if err := b.Demote(t.Context(), time.Second, false); err != nil {

@@ -23,7 +23,7 @@ func TestAStreamOfShortWaitsHasNoAge(t *testing.T) {
 	})
 }
 
-func TestAWaitAgesUntilThePartnerConfirms(t *testing.T) {
+func TestAWaitAgesUntilTheStandbyConfirms(t *testing.T) {
 	playHold(t, false, func(s holdStory) {
 		s.reports(stuckCommit)
 		s.waited(900*time.Millisecond, 0)

@@ -15,20 +15,20 @@ import (
 
 func TestARebuildStopsTheStandbyOnlyWhenNothingDependsOnIt(t *testing.T) {
 	for name, row := range map[string]struct {
-		then func(*dbstate.Standing)
+		then func(*dbstate.GroupState)
 		want error
 	}{
-		"the primary drops it": {func(g *dbstate.Standing) { g.Data.Partner, g.Data.Life = "", "" }, nil},
-		"the primary dies":     {func(g *dbstate.Standing) { g.Holds = false }, errMustTakeOver},
+		"the primary drops it": {func(g *dbstate.GroupState) { g.Data.Standby, g.Data.RunID = "", "" }, nil},
+		"the primary dies":     {func(g *dbstate.GroupState) { g.Holds = false }, errMustTakeOver},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := newProving(t, 5*time.Second, replica, follows)
-				b.partnerSays(proof.Facts{Up: true, Open: true, Waits: true}, nil)
+				b.standbySays(proof.Facts{Up: true, Writable: true, Waits: true}, nil)
 				b.after(time.Second)
 				ended := make(chan error, 1)
 				go func() {
-					_ = b.rebuild(t.Context(), new(b.view().Standing()), func(ctx context.Context) error {
+					_ = b.rebuild(t.Context(), new(b.view().GroupState()), func(ctx context.Context) error {
 						ended <- runner.AnnounceStop(ctx)
 						return errors.ErrUnsupported
 					})
@@ -36,7 +36,7 @@ func TestARebuildStopsTheStandbyOnlyWhenNothingDependsOnIt(t *testing.T) {
 				if b.after(3 * time.Second); len(ended) > 0 || !b.told().Leaving {
 					t.Fatalf("it did not wait, or reports %+v", b.told())
 				}
-				b.partnerSays(proof.Facts{Up: true, Open: true}, row.then)
+				b.standbySays(proof.Facts{Up: true, Writable: true}, row.then)
 				if b.after(time.Second); len(ended) == 0 || <-ended != row.want || b.told().Leaving {
 					t.Errorf("it did not end with %v, or reports %+v", row.want, b.told())
 				}
@@ -50,11 +50,11 @@ func TestAPromotionEndsTheTransferOfARebuild(t *testing.T) {
 		b := newBench(t, 5*time.Second, replica, follows)
 		b.after(time.Second)
 		go func() {
-			_ = b.rebuild(t.Context(), new(b.view().Standing()), func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() })
+			_ = b.rebuild(t.Context(), new(b.view().GroupState()), func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() })
 		}()
 		b.after(time.Second)
 		go func() { _ = b.Promote(t.Context(), 4) }()
-		if did := b.after(time.Second); !slices.Contains(did, "ledger: open") {
+		if did := b.after(time.Second); !slices.Contains(did, "ledger: setprimary") {
 			t.Errorf("the promotion waits: %q", did)
 		}
 	})

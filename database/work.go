@@ -5,8 +5,8 @@ import (
 	"errors"
 )
 
-// PartnerWatch is a primary's way to ask its standby's server.
-type PartnerWatch interface {
+// StandbyWatch is a primary's way to ask its standby's server.
+type StandbyWatch interface {
 	// AwaitApplied returns as soon as the standby has applied all that the primary had committed at
 	// the call. It waits until ctx ends, and fails earlier only if the standby can't be asked.
 	AwaitApplied(ctx context.Context) error

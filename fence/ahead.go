@@ -12,9 +12,9 @@ import (
 
 // earlyOff is a reading by [ReadAhead] in which every device of the first level was off.
 type earlyOff struct {
-	boot string
-	beat uint64
-	at   time.Time // when it ended
+	boot     string
+	renewals uint64
+	at       time.Time // when it ended
 }
 
 const (
@@ -27,8 +27,8 @@ func (p *Plan) Lead() time.Duration { return p.budgets.Confirm + earlyReading }
 
 // SilentSince returns the shot with the number of its target's last beat. An early reading counts
 // only for a shot with the same boot and beat: the machine has given no sign of life since.
-func (s Shot) SilentSince(beat uint64) Shot {
-	s.beat = beat
+func (s Shot) SilentSince(renewals uint64) Shot {
+	s.renewals = renewals
 	return s
 }
 
@@ -55,7 +55,7 @@ func ReadAhead(ctx context.Context, p *Plan, s Shot) bool {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.early = &earlyOff{s.Boot, s.beat, at}
+	p.early = &earlyOff{s.Boot, s.renewals, at}
 	return true
 }
 
@@ -73,7 +73,7 @@ func (r *runner) takeEarly(l level) (apart time.Duration, counts bool) {
 	defer p.mu.Unlock()
 	early := p.early
 	p.early = nil
-	if early == nil || l.number != 1 || early.boot != r.shot.Boot || early.beat != r.shot.beat {
+	if early == nil || l.number != 1 || early.boot != r.shot.Boot || early.renewals != r.shot.renewals {
 		return 0, false
 	}
 	apart = time.Since(early.at)

@@ -69,7 +69,7 @@ func (r *runner) readTwice(ctx context.Context, l level) error {
 // SwitchOn gives a machine its power back when nobody knows which level cut it. Every level is
 // switched on, the last one first: it may supply the devices of the others. The result is On when
 // all of them are. The guard is asked right before each command.
-func SwitchOn(ctx context.Context, p *Plan, s Shot, guard func() error, log *slog.Logger) Revived {
+func SwitchOn(ctx context.Context, p *Plan, s Shot, guard func() error, log *slog.Logger) PowerOnResult {
 	defer p.beginFence()()
 	r := newRunner(p, s.WithGuard(guard), log)
 	var details []string
@@ -83,7 +83,7 @@ func SwitchOn(ctx context.Context, p *Plan, s Shot, guard func() error, log *slo
 		}
 		details = append(details, detail)
 	}
-	out := Revived{Method: p.levels[0].method(), Steps: r.steps, Commanded: r.commanded, Err: errors.Join(failed...)}
+	out := PowerOnResult{Method: p.levels[0].method(), Steps: r.steps, Commanded: r.commanded, Err: errors.Join(failed...)}
 	if out.Err != nil {
 		out.Detail = oneLine(failed)
 		r.log.Error("could not power the node on", "error", out.Detail)

@@ -90,7 +90,7 @@ type Shot struct {
 	identities  map[string]string
 	trials      map[string]string
 	machines    Machines
-	beat        uint64 // see [Shot.SilentSince]
+	renewals    uint64 // see [Shot.SilentSince]
 	life        func(context.Context) Life
 	switchedOff bool
 	ifOff       bool

@@ -82,7 +82,7 @@ func (t *Trial) MayHaveCut() bool {
 // guard is asked right before each command.
 func Restore(
 	ctx context.Context, p *Plan, s Shot, cut DeviceSet, force bool, guard func() error, log *slog.Logger,
-) Revived {
+) PowerOnResult {
 	defer p.beginFence()()
 	r := newRunner(p, s.WithGuard(guard), log)
 	levels := p.only(cut)
@@ -90,7 +90,7 @@ func Restore(
 		levels = p.levels
 	}
 	last := levels[len(levels)-1]
-	out := Revived{Method: p.levels[last.number-1].method()}
+	out := PowerOnResult{Method: p.levels[last.number-1].method()}
 	var details []string
 	var failed []error
 	for _, l := range slices.Backward(levels) {

@@ -246,13 +246,13 @@ func (r *runner) shoot(ctx context.Context, l level) (doubt, err error) {
 // over. A command in doubt gets one round, not the whole budget; and a level that fell silent, say with
 // its machine's power, is left when it has been so for a while.
 func (r *runner) prove(ctx context.Context, l level, doubt error) (string, error) {
-	shot := time.Now()
+	sentAt := time.Now()
 	if r.told(l) {
 		return "acknowledged, not read back (trust_ack)", nil
 	}
 	ctx, cancel := limited(ctx, powerOffLimit, r.plan.budgets.Proof)
 	defer cancel()
-	answered := shot
+	answered := sentAt
 	var seen error // why the last whole reading was no proof
 	for {
 		off, err := r.read(ctx, l)
@@ -261,12 +261,12 @@ func (r *runner) prove(ctx context.Context, l level, doubt error) (string, error
 		}
 		switch {
 		case err == nil && !off:
-			err = r.whyNotOff(l, since(shot))
+			err = r.whyNotOff(l, since(sentAt))
 			seen = err
 		case err == nil:
 			seen = &deviceError{device: l.names(), err: errOffOnce}
 			if err = r.confirm(ctx, l); err == nil {
-				return r.proof(l, shot), nil
+				return r.proof(l, sentAt), nil
 			}
 		}
 		switch {
@@ -318,8 +318,8 @@ func (r *runner) notOff(l level) string {
 }
 
 // proof says what was seen, and what was merely told.
-func (r *runner) proof(l level, shot time.Time) string {
-	text := fmt.Sprintf("off %v after the command: power status read twice, %v apart", since(shot), r.plan.budgets.Confirm)
+func (r *runner) proof(l level, sentAt time.Time) string {
+	text := fmt.Sprintf("off %v after the command: power status read twice, %v apart", since(sentAt), r.plan.budgets.Confirm)
 	for _, d := range l.devices {
 		if r.acked[d] {
 			text += fmt.Sprintf("; %s acknowledged, not read back (trust_ack)", d.Name())

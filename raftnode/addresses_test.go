@@ -27,7 +27,7 @@ func (c walled) reload(name, moved, address string) {
 // counts checks that every node has the newest entry in its own log.
 func (c walled) counts() {
 	c.t.Helper()
-	newest := c.propose(arbiter.Beat{Boot: boot("a")})
+	newest := c.propose(arbiter.Renew{Boot: boot("a")})
 	for name, n := range c.nodes {
 		c.until(name+" following", c.ttl, func() bool { return n.machine.Own().Index >= newest.Index })
 	}
@@ -51,7 +51,7 @@ func TestAnAddressChangesInAnyOrderWithEveryVoteKept(t *testing.T) {
 				time.Sleep(c.ttl)
 				for _, name := range row.order {
 					c.reload(name, row.moved, "new:7420")
-					if _, err := c.try(arbiter.Beat{Boot: boot("a")}, c.ttl/4); err != nil {
+					if _, err := c.try(arbiter.Renew{Boot: boot("a")}, c.ttl/4); err != nil {
 						t.Fatalf("after the reload of %s: %v", name, err)
 					}
 					c.renews("a", 1, func() {})

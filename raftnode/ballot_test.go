@@ -45,12 +45,12 @@ func (c *cluster) copyDisk(name string) (putBack func()) {
 	}
 }
 
-// beats has a node beat for a while, so that the log grows and the notes come into it.
-func (c *cluster) beats(name string, until time.Duration) arbiter.Record {
+// renewals has a node beat for a while, so that the log grows and the notes come into it.
+func (c *cluster) renewals(name string, until time.Duration) arbiter.Record {
 	c.t.Helper()
 	var r arbiter.Record
 	for began := time.Now(); time.Since(began) < until; time.Sleep(c.ttl / 4) {
-		r = c.propose(arbiter.Beat{Boot: boot(name)})
+		r = c.propose(arbiter.Renew{Boot: boot(name)})
 	}
 	return r
 }
@@ -85,7 +85,7 @@ const mayBeACopy = "If arb runs on another machine as well, the machine that rep
 func TestAVoterThatForgotDoesNotVote(t *testing.T) {
 	pair(t, func(t *testing.T, c *cluster) {
 		putBack := c.copyDisk("arb")
-		seen := c.beats("b", 5*time.Second)
+		seen := c.renewals("b", 5*time.Second)
 		c.isolate("b")
 		held := c.propose(take(seen, "a"))
 		c.crash("a")
@@ -100,7 +100,7 @@ func TestAVoterThatForgotDoesNotVote(t *testing.T) {
 		c.until("so does the other node", 10*time.Second, func() bool {
 			return strings.Contains(c.nodes["b"].Status().Problem, "arb: arb's disk was rolled back")
 		})
-		if s := c.nodes["arb"].Status().Strangers; !strings.Contains(strings.Join(s, " "), mayBeACopy) {
+		if s := c.nodes["arb"].Status().Disagreements; !strings.Contains(strings.Join(s, " "), mayBeACopy) {
 			t.Errorf("nothing says that it may be a copy: %q", s)
 		}
 		if r, err := c.try(take(seen, "b"), 20*time.Second); err == nil {
@@ -111,34 +111,34 @@ func TestAVoterThatForgotDoesNotVote(t *testing.T) {
 		}
 
 		c.start("a")
-		got := c.propose(arbiter.Beat{Boot: boot("b")})
+		got := c.propose(arbiter.Renew{Boot: boot("b")})
 		if d := cmp.Diff(held.Groups, got.Groups); d != "" {
 			t.Errorf("the ledger forgot (-before +after):\n%s", d)
 		}
 		c.crash("a") // the arbiter's vote counts again
-		c.propose(arbiter.Beat{Boot: boot("b")})
+		c.propose(arbiter.Renew{Boot: boot("b")})
 	})
 }
 
 func TestAVoterThatForgotComesBackByItself(t *testing.T) {
 	pair(t, func(t *testing.T, c *cluster) {
 		putBack := c.copyDisk("arb")
-		c.beats("b", 5*time.Second)
+		c.renewals("b", 5*time.Second)
 		c.stop("arb")
 		putBack()
 		c.start("arb")
 		c.until("it votes", 10*time.Second, func() bool { s := c.nodes["arb"].Status(); return s.Admitted && s.Quorum && s.Problem == "" })
 		for _, name := range []string{"a", "arb"} {
 			c.until(name+" says so", 5*time.Second, func() bool {
-				return strings.Contains(strings.Join(c.nodes[name].Status().Strangers, " "), "arb's disk was rolled back or lost writes (detected at 00:00:")
+				return strings.Contains(strings.Join(c.nodes[name].Status().Disagreements, " "), "arb's disk was rolled back or lost writes (detected at 00:00:")
 			})
 		}
-		if s := c.nodes["arb"].Status().Strangers; strings.Contains(strings.Join(s, " "), mayBeACopy) {
+		if s := c.nodes["arb"].Status().Disagreements; strings.Contains(strings.Join(s, " "), mayBeACopy) {
 			t.Errorf("it votes, and is called a copy: %q", s)
 		}
 		c.crash(c.leaderOf("a", "b"))
 		c.startAllMissing()
-		c.beats("a", time.Second)
+		c.renewals("a", time.Second)
 	})
 }
 
@@ -161,18 +161,18 @@ func TestAClusterThatForgotAsAWholeGoesOn(t *testing.T) {
 			var last arbiter.Record
 			var putBack []func()
 			for _, name := range names {
-				last = c.beats("a", 3*time.Second)
+				last = c.renewals("a", 3*time.Second)
 				putBack = append(putBack, c.copyDisk(name))
 			}
-			c.beats("b", 3*time.Second)
+			c.renewals("b", 3*time.Second)
 			for i, name := range names {
 				c.stop(name)
 				putBack[i]()
 			}
 			c.startAll()
-			r := c.propose(arbiter.Beat{Boot: boot("a")})
-			if r.Nodes["a"].Beat <= last.Nodes["a"].Beat {
-				t.Errorf("%v: the newest copy had beat %d, and now it is %d", names, last.Nodes["a"].Beat, r.Nodes["a"].Beat)
+			r := c.propose(arbiter.Renew{Boot: boot("a")})
+			if r.Nodes["a"].Renewals <= last.Nodes["a"].Renewals {
+				t.Errorf("%v: the newest copy had beat %d, and now it is %d", names, last.Nodes["a"].Renewals, r.Nodes["a"].Renewals)
 			}
 			if !c.forgot.Load() {
 				t.Errorf("%v: nobody noticed", names)
@@ -189,12 +189,12 @@ func TestOneOfTwoVotersForgets(t *testing.T) {
 		c.startAll()
 		c.members("a", "b")
 		putBack := c.copyDisk("a")
-		last := c.beats("b", 5*time.Second)
+		last := c.renewals("b", 5*time.Second)
 		c.stop("a")
 		putBack()
 		c.startSettled()
-		if r := c.propose(arbiter.Beat{Boot: boot("b")}); r.Nodes["b"].Beat != last.Nodes["b"].Beat+1 {
-			t.Errorf("beat %d after %d", r.Nodes["b"].Beat, last.Nodes["b"].Beat)
+		if r := c.propose(arbiter.Renew{Boot: boot("b")}); r.Nodes["b"].Renewals != last.Nodes["b"].Renewals+1 {
+			t.Errorf("beat %d after %d", r.Nodes["b"].Renewals, last.Nodes["b"].Renewals)
 		}
 	})
 }
@@ -207,18 +207,18 @@ func TestMarksThatAreTooHighCostNoQuorum(t *testing.T) {
 		for _, n := range c.nodes {
 			c.nodes["a"].marks.Raise(string(n.store.ID()), 1000)
 		}
-		c.beats("a", 3*time.Second)
+		c.renewals("a", 3*time.Second)
 		c.crash(c.leaderOf("b", "arb"))
 		c.startAllMissing()
-		c.beats("a", 3*time.Second)
+		c.renewals("a", 3*time.Second)
 	})
 }
 
 // A machine that is put back with its memory doesn't know that it forgot. Whoever asks for its vote
 // looks.
-func TestAVoteIsLookedAt(t *testing.T) {
+func TestAVoteIsChecked(t *testing.T) {
 	pair(t, func(t *testing.T, c *cluster) {
-		c.beats("a", 2*time.Second)
+		c.renewals("a", 2*time.Second)
 		a, arb := c.nodes["a"], c.nodes["arb"].store.ID()
 		if had := a.marks.Of(arb); had == 0 || a.examiner.CheckVote(t.Context(), arb, 1) != nil {
 			t.Errorf("with the mark at %d the vote is worth %v", had, a.examiner.CheckVote(t.Context(), arb, 1))
@@ -235,7 +235,7 @@ func TestAVoteIsLookedAt(t *testing.T) {
 // and go on meanwhile.
 func TestNobodyIsSuspectedForWhatWasWrittenSince(t *testing.T) {
 	pair(t, func(t *testing.T, c *cluster) {
-		c.beats("a", 2*time.Second)
+		c.renewals("a", 2*time.Second)
 		for i := range 10 {
 			c.isolate("b")
 			c.isolate("arb")
@@ -289,7 +289,7 @@ func TestAVoteOfABusyMachineCounts(t *testing.T) {
 		c.startAll()
 		leader := c.leader()
 		c.propose(arbiter.Register{Boot: boot("a")})
-		c.beats("a", 2*time.Second)
+		c.renewals("a", 2*time.Second)
 		busy.Store(true)
 		c.crash(leader)
 		took := c.until("another leader", 20*time.Second, func() bool {

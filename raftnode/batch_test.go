@@ -46,7 +46,7 @@ func TestThousandsOfTakesShareAFewEntries(t *testing.T) {
 		for _, name := range all {
 			c.propose(arbiter.Register{Boot: boot(name), Knows: arbiter.Version, Nodes: all})
 		}
-		c.propose(arbiter.Beat{Boot: boot(from)}) // its answer has the version
+		c.propose(arbiter.Renew{Boot: boot(from)}) // its answer has the version
 		// A slow disk keeps them in flight together, however fast this computer is.
 		disks[c.leader()].slowDown(time.Millisecond)
 		var wg sync.WaitGroup
@@ -81,16 +81,16 @@ func TestABatchActsInOneNameOrNotAtAll(t *testing.T) {
 
 func TestABatchTakesNothingWhileTheReplicasDiffer(t *testing.T) {
 	pair(t, func(t *testing.T, c *cluster) {
-		r := c.propose(take(c.beats("a", time.Second), "a"))
+		r := c.propose(take(c.renewals("a", time.Second), "a"))
 		c.crash("b")
 		c.spoil("arb")
 		c.until("the leader knows of it", 10*time.Second, func() bool {
-			c.beats("a", time.Second)
+			c.renewals("a", time.Second)
 			return c.nodes[c.leader()].replicas.Permits(arbiter.Take{}) != nil
 		})
 		leader := c.nodes[c.leader()]
 		nfs := arbiter.Take{Group: "nfs", Boot: boot("a"), Protection: arbiter.ProtectFence, Seen: arbiter.See(r, "nfs")}
-		body, _ := json.Marshal([][]byte{arbiter.Encode(arbiter.Beat{Boot: boot("a")}), arbiter.Encode(nfs)})
+		body, _ := json.Marshal([][]byte{arbiter.Encode(arbiter.Renew{Boot: boot("a")}), arbiter.Encode(nfs)})
 		if _, err := leader.committer.HandleBatch(t.Context(), "a", body); !nothingProposed(err) || leader.machine.Own().Groups["nfs"].Epoch > 0 {
 			t.Errorf("the batch's answer is %v, and the group %+v", err, leader.machine.Own().Groups["nfs"])
 		}

@@ -25,7 +25,7 @@ func BenchmarkPropose(b *testing.B) {
 				}
 				c.propose(arbiter.Register{Boot: boot(from)})
 				for b.Loop() {
-					if _, err := c.nodes[from].Propose(context.Background(), arbiter.Beat{Boot: boot(from)}); err != nil {
+					if _, err := c.nodes[from].Propose(context.Background(), arbiter.Renew{Boot: boot(from)}); err != nil {
 						b.Fatal(err)
 					}
 				}
@@ -42,7 +42,7 @@ func BenchmarkPush(b *testing.B) {
 	c.propose(arbiter.Register{Boot: boot("a")})
 	w := c.nodes["b"].Watch(b.Context())
 	for b.Loop() {
-		r, err := c.nodes["a"].Propose(context.Background(), arbiter.Beat{Boot: boot("a")})
+		r, err := c.nodes["a"].Propose(context.Background(), arbiter.Renew{Boot: boot("a")})
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -54,9 +54,9 @@ func BenchmarkPush(b *testing.B) {
 	}
 }
 
-// BenchmarkBeatWithAddresses is a follower's beat, which brings it the whole record, with so many
+// BenchmarkRenewalWithAddresses is a follower's beat, which brings it the whole record, with so many
 // addresses in it.
-func BenchmarkBeatWithAddresses(b *testing.B) {
+func BenchmarkRenewalWithAddresses(b *testing.B) {
 	for _, n := range []int{1, 1000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
 			c := onLoopback(b, false, "a", "b", "arb")
@@ -71,7 +71,7 @@ func BenchmarkBeatWithAddresses(b *testing.B) {
 			}
 			c.propose(arbiter.Take{Group: "web", Boot: boot("a"), Protection: arbiter.ProtectFence, Addresses: arbiter.Addresses(all...)})
 			for b.Loop() {
-				if _, err := c.nodes["a"].Propose(context.Background(), arbiter.Beat{Boot: boot("a")}); err != nil {
+				if _, err := c.nodes["a"].Propose(context.Background(), arbiter.Renew{Boot: boot("a")}); err != nil {
 					b.Fatal(err)
 				}
 			}

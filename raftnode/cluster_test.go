@@ -54,7 +54,7 @@ func TestARefusalIsAgreedAndCarriesTheLedger(t *testing.T) {
 	virtual(t, func(t *testing.T, c *cluster) {
 		c.startSettled()
 		before := c.propose(arbiter.Register{Boot: boot("a")})
-		r, err := c.try(arbiter.Beat{Boot: boot("b")}, 5*time.Second)
+		r, err := c.try(arbiter.Renew{Boot: boot("b")}, 5*time.Second)
 		if arbiter.RefusedAs(err) != arbiter.Unregistered {
 			t.Fatalf("beat of an unregistered boot: %v", err)
 		}
@@ -91,7 +91,7 @@ func TestANodeMayOnlyProposeAsItself(t *testing.T) {
 
 // The lease leaves ttl - ttl/4 - margin for a new leader, that is 4 heartbeats and some. A leader
 // that is cut off gives no sign: the beat under way to it must be sent again to the new one.
-func TestBeatsGoOnWhenTheLeaderIsGone(t *testing.T) {
+func TestRenewalsGoOnWhenTheLeaderIsGone(t *testing.T) {
 	for name, end := range map[string]func(*cluster, string){"crashed": (*cluster).crash, "cut off": (*cluster).isolate} {
 		t.Run(name, func(t *testing.T) {
 			virtual(t, func(t *testing.T, c *cluster) {
@@ -100,12 +100,12 @@ func TestBeatsGoOnWhenTheLeaderIsGone(t *testing.T) {
 				before := c.propose(arbiter.Register{Boot: boot(other)})
 				end(c, leader)
 				began := time.Now()
-				after := c.propose(arbiter.Beat{Boot: boot(other)})
+				after := c.propose(arbiter.Renew{Boot: boot(other)})
 				if took := time.Since(began); took > c.ttl-c.ttl/4 {
 					t.Errorf("the first beat without the leader took %v", took)
 				}
-				if after.Index <= before.Index || after.Nodes[other].Beat <= before.Nodes[other].Beat {
-					t.Errorf("beat %d at %d, before it %d at %d", after.Nodes[other].Beat, after.Index, before.Nodes[other].Beat, before.Index)
+				if after.Index <= before.Index || after.Nodes[other].Renewals <= before.Nodes[other].Renewals {
+					t.Errorf("beat %d at %d, before it %d at %d", after.Nodes[other].Renewals, after.Index, before.Nodes[other].Renewals, before.Index)
 				}
 			})
 		})
@@ -119,11 +119,11 @@ func TestNoQuorumAgreesToNothing(t *testing.T) {
 		c.crash("b")
 		c.crash("c")
 		c.until("a without quorum", 5*time.Second, func() bool { return !c.nodes["a"].Status().Quorum })
-		if r, err := c.try(arbiter.Beat{Boot: boot("a")}, 10*time.Second); err == nil {
+		if r, err := c.try(arbiter.Renew{Boot: boot("a")}, 10*time.Second); err == nil {
 			t.Errorf("one of three agreed on %v", r)
 		}
 		c.start("b")
-		c.propose(arbiter.Beat{Boot: boot("a")})
+		c.propose(arbiter.Renew{Boot: boot("a")})
 	})
 }
 
@@ -134,12 +134,12 @@ func TestACutOffLeaderGrantsNothing(t *testing.T) {
 		c.propose(arbiter.Register{Boot: boot(leader)})
 		c.propose(arbiter.Register{Boot: boot(other)})
 		c.isolate(leader)
-		if r, err := c.try(arbiter.Beat{Boot: boot(leader)}, time.Second); err == nil {
+		if r, err := c.try(arbiter.Renew{Boot: boot(leader)}, time.Second); err == nil {
 			t.Errorf("the cut-off leader agreed with itself: %v", r)
 		}
-		after := c.propose(arbiter.Beat{Boot: boot(other)})
+		after := c.propose(arbiter.Renew{Boot: boot(other)})
 		c.net.Heal()
-		r := c.propose(arbiter.Beat{Boot: boot(leader)})
+		r := c.propose(arbiter.Renew{Boot: boot(leader)})
 		if r.Index <= after.Index {
 			t.Errorf("the returned leader is at %d, the others were at %d", r.Index, after.Index)
 		}
@@ -154,7 +154,7 @@ func TestARestartedNodeNeverShowsAnOlderLedger(t *testing.T) {
 		c.propose(arbiter.Register{Boot: boot(name)})
 		snapshotNow(t, c.nodes[name]) // an old ledger to restore at the start
 		for range 5 {
-			last = c.propose(arbiter.Beat{Boot: boot(name)})
+			last = c.propose(arbiter.Renew{Boot: boot(name)})
 		}
 		c.crash(name)
 		c.start(name)
@@ -200,12 +200,12 @@ func TestAHealedNodeCountsAtOnce(t *testing.T) {
 			c.propose(arbiter.Register{Boot: boot(leader)})
 			c.isolate(away)
 			time.Sleep(outage)
-			c.propose(arbiter.Beat{Boot: boot(leader)})
+			c.propose(arbiter.Renew{Boot: boot(leader)})
 			c.net.Heal()
 			healed := time.Now()
 			c.leader()
 			c.crash(other(c, leader, away))
-			c.propose(arbiter.Beat{Boot: boot(leader)})
+			c.propose(arbiter.Renew{Boot: boot(leader)})
 			if took := time.Since(healed); took > 2*time.Second {
 				t.Errorf("after an outage of %v the healed node counted only after %v", outage, took)
 			}
@@ -235,7 +235,7 @@ func TestWatchHasTheNewestAndEnds(t *testing.T) {
 		c.propose(arbiter.Register{Boot: boot("a")})
 		var last arbiter.Record
 		for range 20 {
-			last = c.propose(arbiter.Beat{Boot: boot("a")})
+			last = c.propose(arbiter.Renew{Boot: boot("a")})
 		}
 		if got := <-w; got.Index != last.Index {
 			t.Errorf("a reader that slept sees index %d first, the newest is %d", got.Index, last.Index)
@@ -265,14 +265,14 @@ func TestOneDirectionCutCostsAtMostAnElection(t *testing.T) {
 			}
 			for range 20 {
 				for _, name := range []string{leader, third} {
-					if _, err := c.try(arbiter.Beat{Boot: boot(name)}, c.ttl-c.ttl/4); err != nil {
+					if _, err := c.try(arbiter.Renew{Boot: boot(name)}, c.ttl-c.ttl/4); err != nil {
 						t.Errorf("to the leader %v: %s isn't cut off, and its beat: %v", toLeader, name, err)
 					}
 				}
 				time.Sleep(c.ttl / 4)
 			}
 			c.net.Heal()
-			c.propose(arbiter.Beat{Boot: boot(cut)})
+			c.propose(arbiter.Renew{Boot: boot(cut)})
 		})
 	}
 }
@@ -291,7 +291,7 @@ func TestATakeAtADeadLeaderIsKnownToBeUnknownSoon(t *testing.T) {
 		if err == nil || errors.Is(err, arbiter.ErrNotProposed) || arbiter.RefusedAs(err) != "" {
 			t.Errorf("the outcome is unknown, not %v", err)
 		}
-		if got := c.propose(arbiter.Beat{Boot: boot(taker)}); got.Groups["g"].Epoch != 0 {
+		if got := c.propose(arbiter.Renew{Boot: boot(taker)}); got.Groups["g"].Epoch != 0 {
 			t.Errorf("the cut-off leader's entry was agreed: %+v", got.Groups["g"])
 		}
 	})

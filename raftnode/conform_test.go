@@ -28,15 +28,15 @@ func someCommand(rng *rand.Rand, r arbiter.Record, names []string) arbiter.Comma
 	g := r.Groups[group]
 	seen := arbiter.See(r, group)
 	if rng.IntN(5) == 0 {
-		seen.Beat++
+		seen.Renewals++
 	}
 	protection := arbiter.Protection(pick("fence", "lease"))
 	if r.Nodes[node].Boot != b {
-		return arbiter.Register{Boot: b, Seen: r.Nodes[node].Beat}
+		return arbiter.Register{Boot: b, Seen: r.Nodes[node].Renewals}
 	}
 	switch rng.IntN(10) {
 	case 0:
-		return arbiter.Register{Boot: b, Seen: r.Nodes[node].Beat}
+		return arbiter.Register{Boot: b, Seen: r.Nodes[node].Renewals}
 	case 1, 2:
 		return arbiter.Take{Group: group, Boot: b, Protection: protection, Seen: seen}
 	case 3:
@@ -50,11 +50,11 @@ func someCommand(rng *rand.Rand, r arbiter.Record, names []string) arbiter.Comma
 		return arbiter.Report{Boot: b, Target: g.Suspect, Group: group, Epoch: g.Epoch, Outcome: "unknown", Detail: "no answer"}
 	case 7:
 		target := pick(names...)
-		return arbiter.Attest{Node: node, Target: r.Nodes[target].Boot, Seen: r.Nodes[target].Beat, Operator: "ann", Reason: "unplugged"}
+		return arbiter.Attest{Node: node, Target: r.Nodes[target].Boot, Seen: r.Nodes[target].Renewals, Operator: "ann", Reason: "unplugged"}
 	case 8:
 		return arbiter.Move{Node: node, Group: group, Epoch: g.Epoch, To: pick(names...)}
 	}
-	return arbiter.Beat{Boot: b}
+	return arbiter.Renew{Boot: b}
 }
 
 // What three replicas agree on is what Apply says, whoever proposes, leads and is restarted.
@@ -151,7 +151,7 @@ func TestAnEpochIsGrantedOnceWhateverTheNetworkDoes(t *testing.T) {
 			}
 			wg.Wait()
 			c.net.Heal()
-			c.propose(arbiter.Beat{Boot: boot("a")})
+			c.propose(arbiter.Renew{Boot: boot("a")})
 			if len(granted) < 10 {
 				t.Errorf("seed %d: only %d epochs were granted", seed, len(granted))
 			}

@@ -185,12 +185,12 @@ func TestALostDiskIsReadmittedAndDoesNotVoteBefore(t *testing.T) {
 		if s.State != Lost || s.Admitted || s.Quorum || !strings.Contains(s.Problem, "a new Raft state directory") {
 			t.Errorf("without a majority of the others: %+v", s)
 		}
-		if r, err := c.try(arbiter.Beat{Boot: boot(leader)}, time.Second); err == nil {
+		if r, err := c.try(arbiter.Renew{Boot: boot(leader)}, time.Second); err == nil {
 			t.Errorf("a voter without its disk was counted: %v", r)
 		}
 
 		c.start(third)
-		last := c.propose(arbiter.Beat{Boot: boot(leader)})
+		last := c.propose(arbiter.Renew{Boot: boot(leader)})
 		if m, err := c.add(third, lost); err != nil || m.Changed { // who asks for its vote learns when it has it
 			t.Errorf("%+v, %v", m, err)
 		}
@@ -218,9 +218,9 @@ func TestALostDiskIsReadmittedAndDoesNotVoteBefore(t *testing.T) {
 		}
 		// It counts again, and has the ledger.
 		c.crash(third)
-		got := c.propose(arbiter.Beat{Boot: boot(leader)})
-		if got.Nodes[leader].Beat != last.Nodes[leader].Beat+1 {
-			t.Errorf("beat %d after %d", got.Nodes[leader].Beat, last.Nodes[leader].Beat)
+		got := c.propose(arbiter.Renew{Boot: boot(leader)})
+		if got.Nodes[leader].Renewals != last.Nodes[leader].Renewals+1 {
+			t.Errorf("beat %d after %d", got.Nodes[leader].Renewals, last.Nodes[leader].Renewals)
 		}
 		c.until("the ledger on the new disk", time.Second, func() bool {
 			return cmp.Equal(c.nodes[lost].machine.Own(), got)
@@ -289,7 +289,7 @@ func TestSnapshotsRestoreANodeAndFeedANewDisk(t *testing.T) {
 		c.propose(arbiter.Register{Boot: boot(leader)})
 		var last arbiter.Record
 		for range 20 {
-			last = c.propose(arbiter.Beat{Boot: boot(leader)})
+			last = c.propose(arbiter.Renew{Boot: boot(leader)})
 		}
 		c.snapshotAll()
 		c.crash(lost)
@@ -305,9 +305,9 @@ func TestSnapshotsRestoreANodeAndFeedANewDisk(t *testing.T) {
 		c.crash(leader)
 		c.start(leader)
 		c.leader()
-		got := c.propose(arbiter.Beat{Boot: boot(leader)})
-		if want := last.Nodes[leader].Beat + 1; got.Nodes[leader].Beat != want {
-			t.Errorf("after a restart from a snapshot the beat is %d, not %d", got.Nodes[leader].Beat, want)
+		got := c.propose(arbiter.Renew{Boot: boot(leader)})
+		if want := last.Nodes[leader].Renewals + 1; got.Nodes[leader].Renewals != want {
+			t.Errorf("after a restart from a snapshot the beat is %d, not %d", got.Nodes[leader].Renewals, want)
 		}
 	})
 }
@@ -318,7 +318,7 @@ func TestALogWithoutItsSnapshotIsRefused(t *testing.T) {
 		name := c.follower()
 		c.propose(arbiter.Register{Boot: boot(name)})
 		for range 5 {
-			c.propose(arbiter.Beat{Boot: boot(name)})
+			c.propose(arbiter.Renew{Boot: boot(name)})
 		}
 		snapshotNow(t, c.nodes[name])
 		c.crash(name)

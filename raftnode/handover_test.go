@@ -25,8 +25,8 @@ type stage struct {
 	disks map[string]*sickDisk
 	hang  chan struct{} // closed when the test ends
 
-	longestBeat atomic.Int64 // from when it was sent until it was agreed
-	beatsAgreed atomic.Int64
+	longestRenewal atomic.Int64 // from when it was sent until it was agreed
+	renewalsAgreed atomic.Int64
 }
 
 // atEveryTTL runs a test at the ttls that the docs name. Tune may change the options of each node.
@@ -68,9 +68,9 @@ func (s *stage) renew() (stop func()) {
 	wg.Go(func() {
 		for ctx.Err() == nil {
 			sent := time.Now()
-			if _, err := b.Propose(ctx, arbiter.Beat{Boot: boot("b")}); err == nil {
-				s.longestBeat.Store(max(s.longestBeat.Load(), int64(time.Since(sent))))
-				s.beatsAgreed.Add(1)
+			if _, err := b.Propose(ctx, arbiter.Renew{Boot: boot("b")}); err == nil {
+				s.longestRenewal.Store(max(s.longestRenewal.Load(), int64(time.Since(sent))))
+				s.renewalsAgreed.Add(1)
 			}
 			time.Sleep(s.ttl/4 - time.Since(sent))
 		}
@@ -78,13 +78,13 @@ func (s *stage) renew() (stop func()) {
 	return func() { cancel(); wg.Wait() }
 }
 
-// beatsGoOn expects two leases' worth of beats from now on, and that none so far took longer than
+// renewalsGoOn expects two leases' worth of beats from now on, and that none so far took longer than
 // limit.
-func (s *stage) beatsGoOn(limit time.Duration) {
+func (s *stage) renewalsGoOn(limit time.Duration) {
 	s.t.Helper()
-	want := s.beatsAgreed.Load() + 8
-	s.until("eight more beats", 4*s.ttl, func() bool { return s.beatsAgreed.Load() >= want })
-	if took := time.Duration(s.longestBeat.Load()); took > limit {
+	want := s.renewalsAgreed.Load() + 8
+	s.until("eight more beats", 4*s.ttl, func() bool { return s.renewalsAgreed.Load() >= want })
+	if took := time.Duration(s.longestRenewal.Load()); took > limit {
 		s.t.Errorf("a beat took %v, and %v is the limit", took, limit)
 	}
 }
@@ -92,13 +92,13 @@ func (s *stage) beatsGoOn(limit time.Duration) {
 // slowOnce makes one write of the leader slow enough for a hand-over.
 func (s *stage) slowOnce() {
 	s.disks["arb"].delayNext.Store(int64(s.times.Slow * 11 / 10))
-	s.propose(arbiter.Beat{Boot: boot("b")})
+	s.propose(arbiter.Renew{Boot: boot("b")})
 }
 
 // hangInAnAppend leaves a with an entry that its disk never takes.
 func (s *stage) hangInAnAppend() {
 	s.disks["a"].set(s.hang, nil)
-	s.propose(arbiter.Beat{Boot: boot("b")})
+	s.propose(arbiter.Renew{Boot: boot("b")})
 }
 
 func (s *stage) leads(name string) bool { return s.nodes[name].state.Raft().State() == raft.Leader }
@@ -109,14 +109,14 @@ func TestASlowLeaderPassesOverAHangingDisk(t *testing.T) {
 	atEveryTTL(t, twoAndArbiter, nil, func(t *testing.T, s *stage) {
 		s.disks["a"].set(s.hang, nil)
 		s.slowOnce()
-		s.beatsGoOn(2 * s.times.Heartbeat)
+		s.renewalsGoOn(2 * s.times.Heartbeat)
 		if !s.leads("b") {
 			t.Error("b has the only quick disk, and doesn't lead")
 		}
 	})
 }
 
-func TestHandOversToAHangingDiskDelayNoBeat(t *testing.T) {
+func TestHandOversToAHangingDiskDelayNoRenewal(t *testing.T) {
 	atEveryTTL(t, twoAndArbiter, nil, func(t *testing.T, s *stage) {
 		s.hangInAnAppend()
 		arb := s.nodes["arb"]
@@ -128,12 +128,12 @@ func TestHandOversToAHangingDiskDelayNoBeat(t *testing.T) {
 				}
 			})
 			synctest.Wait()
-			if _, err := s.try(arbiter.Beat{Boot: boot("b")}, s.times.Heartbeat/10); err != nil {
+			if _, err := s.try(arbiter.Renew{Boot: boot("b")}, s.times.Heartbeat/10); err != nil {
 				t.Errorf("a beat meanwhile: %v", err)
 			}
 			wg.Wait()
 		}
-		s.beatsGoOn(s.times.Heartbeat / 10)
+		s.renewalsGoOn(s.times.Heartbeat / 10)
 	})
 }
 
@@ -153,7 +153,7 @@ func TestANodeWhoseWriteHangsIsNotFitToLead(t *testing.T) {
 }
 
 // The successor has the whole log, and its disk hangs at the write of the new term.
-func TestAHandOverThatFailsAtTheEndPausesBeatsOnce(t *testing.T) {
+func TestAHandOverThatFailsAtTheEndPausesRenewalsOnce(t *testing.T) {
 	atEveryTTL(t, twoAndArbiter, nil, func(t *testing.T, s *stage) {
 		time.Sleep(time.Millisecond) // a has the first beat
 		s.disks["a"].set(s.hang, nil)
@@ -163,7 +163,7 @@ func TestAHandOverThatFailsAtTheEndPausesBeatsOnce(t *testing.T) {
 		if err := s.nodes["arb"].TransferLeadership(t.Context(), "b"); err != nil {
 			t.Errorf("hand-over to b: %v", err)
 		}
-		s.beatsGoOn(2 * s.times.Heartbeat)
+		s.renewalsGoOn(2 * s.times.Heartbeat)
 	})
 }
 
@@ -178,7 +178,7 @@ func TestALeaderThatLeavesPassesOverAHangingDisk(t *testing.T) {
 				if err := leave(s); err != nil || !s.leads("b") && !s.leads("c") && !s.leads("d") {
 					t.Errorf("no sound node took over: %v", err)
 				}
-				s.beatsGoOn(s.times.Heartbeat)
+				s.renewalsGoOn(s.times.Heartbeat)
 			})
 		})
 	}
@@ -204,7 +204,7 @@ func TestASlowLeaderAsksANodeOnceToStartAnElection(t *testing.T) {
 		gagged.Store(true)
 		defer gagged.Store(false)
 		s.slowOnce()
-		s.beatsGoOn(3 * s.times.Heartbeat)
+		s.renewalsGoOn(3 * s.times.Heartbeat)
 		if n := elections.Load(); n != 1 || !s.leads("b") {
 			t.Errorf("a was asked %d times; b leads: %v", n, s.leads("b"))
 		}
@@ -286,7 +286,7 @@ func TestAHandOverDoesNotWaitForACompaction(t *testing.T) {
 		const parts = 20
 		arb := s.nodes["arb"]
 		for range parts {
-			s.propose(arbiter.Beat{Boot: boot("b")})
+			s.propose(arbiter.Renew{Boot: boot("b")})
 		}
 		var wg sync.WaitGroup
 		defer wg.Wait()
@@ -299,6 +299,6 @@ func TestAHandOverDoesNotWaitForACompaction(t *testing.T) {
 		if err := arb.TransferLeadership(t.Context(), "a"); err != nil {
 			t.Error(err)
 		}
-		s.beatsGoOn(s.times.Heartbeat)
+		s.renewalsGoOn(s.times.Heartbeat)
 	})
 }

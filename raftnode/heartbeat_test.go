@@ -89,7 +89,7 @@ func TestAFollowerWithASlowDiskKeepsItsLeader(t *testing.T) {
 		if status := b.Status(); !status.Quorum {
 			t.Errorf("b waits for its disk, and has heard its leader %v ago", status.LastContact)
 		}
-		s.propose(arbiter.Beat{Boot: boot("b")})
+		s.propose(arbiter.Renew{Boot: boot("b")})
 		if time.Sleep(s.ttl); reign.Err() != nil {
 			t.Error("the leader lost its quorum")
 		}

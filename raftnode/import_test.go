@@ -49,7 +49,7 @@ func TestAnImportedLedgerActsWithAMajorityOfTheFile(t *testing.T) {
 		if m, err := c.add("b", "b"); err != nil || len(m.Voters) != 2 {
 			t.Fatalf("%+v, %v", m, err)
 		}
-		got := c.propose(arbiter.Beat{Boot: boot("b")})
+		got := c.propose(arbiter.Renew{Boot: boot("b")})
 		g := got.Groups["mysql"]
 		if g.Epoch != 1+1<<32 || !g.Holder.IsZero() || g.Suspect != boot("b") || got.Index <= backup.Index {
 			t.Errorf("the restored ledger is %+v", got)
@@ -63,9 +63,9 @@ func TestAnImportedLedgerDoesNotActBesideTheFormer(t *testing.T) {
 	virtual(t, func(t *testing.T, c *cluster) {
 		imported(t, c)
 		c.start("b", "c")
-		c.propose(arbiter.Beat{Boot: boot("b")})
+		c.propose(arbiter.Renew{Boot: boot("b")})
 		time.Sleep(20 * time.Second)
-		if _, err := c.try(arbiter.Beat{Boot: boot("a")}, 5*time.Second); err == nil {
+		if _, err := c.try(arbiter.Renew{Boot: boot("a")}, 5*time.Second); err == nil {
 			t.Error("two ledgers act")
 		}
 		if _, err := c.add("a", "b"); err == nil {
@@ -92,7 +92,7 @@ func importedWithTwo(t *testing.T, c *cluster) {
 	if _, err := c.add("a", "b"); err != nil {
 		t.Fatal(err)
 	}
-	c.propose(arbiter.Beat{Boot: boot("b")})
+	c.propose(arbiter.Renew{Boot: boot("b")})
 }
 
 // Two voters are no majority of a file with six nodes.
@@ -113,9 +113,9 @@ func TestAnImportedLedgerThatActedOnceIsAnOrdinaryOne(t *testing.T) {
 					c.list(name)
 				}
 				c.start("a", "b")
-				c.propose(arbiter.Beat{Boot: boot("a")})
+				c.propose(arbiter.Renew{Boot: boot("a")})
 				c.rollingRestart() // each leads once
-				c.propose(arbiter.Beat{Boot: boot("b")})
+				c.propose(arbiter.Renew{Boot: boot("b")})
 			})
 		})
 	}
@@ -153,7 +153,7 @@ func TestInvitedNodesJoinAnImportedLedgerByThemselves(t *testing.T) {
 			c.until(name+" votes", 10*time.Second, func() bool { return c.nodes[name].Status().Admitted })
 			c.propose(arbiter.Register{Boot: boot(name)})
 		}
-		if s := c.nodes["c"].Status(); len(s.Voters) != 3 || len(s.Strangers) > 0 {
+		if s := c.nodes["c"].Status(); len(s.Voters) != 3 || len(s.Disagreements) > 0 {
 			t.Errorf("in the end: %+v", s)
 		}
 		if _, err := c.remove("a", "c"); err != nil {

@@ -14,14 +14,14 @@ func TestTheLeaderKeepsNoOutcomesOfOldEntries(t *testing.T) {
 		c.startAll()
 		leader := c.leader()
 		c.propose(arbiter.Register{Boot: boot(leader)})
-		beat := arbiter.Beat{Boot: boot(leader)}
-		out, err := c.nodes[leader].committer.Commit(t.Context(), []proposal.Item{{Command: arbiter.Encode(beat)}})
+		renewal := arbiter.Renew{Boot: boot(leader)}
+		out, err := c.nodes[leader].committer.Commit(t.Context(), []proposal.Item{{Command: arbiter.Encode(renewal)}})
 		if err != nil {
 			t.Fatal(err)
 		}
 		old := weak.Make(&out[0])
 		for range 10 {
-			c.propose(beat)
+			c.propose(renewal)
 		}
 		if runtime.GC(); old.Value() != nil {
 			t.Error("an outcome is kept, and its record with it")

@@ -27,7 +27,7 @@ func held(t *testing.T) (*cluster, map[string]*sickDisk) {
 func (c *cluster) keeps() {
 	c.t.Helper()
 	for range 40 {
-		if _, err := c.try(arbiter.Beat{Boot: boot("a")}, c.ttl-c.ttl/4); err != nil {
+		if _, err := c.try(arbiter.Renew{Boot: boot("a")}, c.ttl-c.ttl/4); err != nil {
 			c.t.Fatalf("a is well, and its beat: %v", err)
 		}
 		time.Sleep(c.ttl / 4)
@@ -42,7 +42,7 @@ func TestLeadershipLeavesANodeThatReachesFewer(t *testing.T) {
 		defer c.stopAll()
 		disks["arb"].slowDown(c.timing().Slow + 20*time.Millisecond)
 		c.until("b leading, because of the arbiter's disk", time.Minute, func() bool {
-			c.propose(arbiter.Beat{Boot: boot("a")})
+			c.propose(arbiter.Renew{Boot: boot("a")})
 			return c.leader() == "b"
 		})
 		disks["arb"].slowDown(0)
@@ -124,7 +124,7 @@ func (c *cluster) missed(node string) string {
 	return out
 }
 
-func TestSeatsShowACutThatNoBeatNotices(t *testing.T) {
+func TestSeatsShowACutThatNoRenewalNotices(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, _ := held(t)
 		defer c.stopAll()

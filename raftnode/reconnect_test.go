@@ -17,7 +17,7 @@ func TestANodeIsBackWithinItsReconnection(t *testing.T) {
 		defer c.stopAll()
 		a := c.nodes["a"]
 		o := arbitertest.Outage{TTL: c.ttl, Cut: func() { c.isolate("a") }, Heal: func() { c.net.Heal() }, Renew: func(ctx context.Context) error {
-			_, err := a.Propose(ctx, arbiter.Beat{Boot: boot("a")})
+			_, err := a.Propose(ctx, arbiter.Renew{Boot: boot("a")})
 			return err
 		}}
 		for length := 4 * c.timing().Pace; length < 20*time.Second; length = length * 9 / 4 {

@@ -33,7 +33,7 @@ func (l *lease) used() (now, most time.Duration) {
 func (l *lease) renew(ctx context.Context, n *Node) {
 	for ctx.Err() == nil && n.state.Ended() == nil {
 		sent := time.Now()
-		if _, err := n.Propose(ctx, arbiter.Beat{Boot: boot(n.opt.Self)}); err != nil {
+		if _, err := n.Propose(ctx, arbiter.Renew{Boot: boot(n.opt.Self)}); err != nil {
 			time.Sleep(time.Millisecond)
 			continue
 		}
@@ -59,13 +59,13 @@ func reloadAtRandom(t *testing.T, rng *rand.Rand) {
 	c, disks := held(t)
 	defer c.stopAll()
 	ctx, cancel := context.WithCancel(t.Context())
-	var beats sync.WaitGroup
-	defer beats.Wait()
+	var renewals sync.WaitGroup
+	defer renewals.Wait()
 	defer cancel()
 	l := &lease{sent: time.Now()}
 	renew := func() {
 		n, began := c.nodes["a"], time.Now()
-		beats.Go(func() { l.renew(ctx, n) })
+		renewals.Go(func() { l.renew(ctx, n) })
 		c.until("a renewal", time.Minute, func() bool { now, _ := l.used(); return now <= time.Since(began) })
 	}
 	renew()

@@ -66,7 +66,7 @@ func (c walled) renews(name string, leases int, fault func()) {
 	var faults sync.WaitGroup
 	defer faults.Wait()
 	n, last := c.nodes[name], time.Now()
-	c.propose(arbiter.Beat{Boot: boot(name)})
+	c.propose(arbiter.Renew{Boot: boot(name)})
 	for i := range 4 * leases {
 		time.Sleep(time.Until(last.Add(c.ttl / 4)))
 		if i == 0 {
@@ -75,7 +75,7 @@ func (c walled) renews(name string, leases int, fault func()) {
 		}
 		ctx, cancel := context.WithDeadline(c.t.Context(), last.Add(c.ttl-timingMargin))
 		last = time.Now()
-		_, err := n.Propose(ctx, arbiter.Beat{Boot: boot(name)})
+		_, err := n.Propose(ctx, arbiter.Renew{Boot: boot(name)})
 		cancel()
 		if err != nil {
 			c.t.Fatalf("%s is well, and lost its lease at beat %d: %v", name, i, err)
@@ -88,7 +88,7 @@ func (c walled) warns(text string) {
 	c.t.Helper()
 	c.until(fmt.Sprintf("the warning %q on all nodes", text), 20*c.timing().Heartbeat, func() bool {
 		for _, n := range c.nodes {
-			if all := strings.Join(n.Status().Strangers, "\n"); !strings.Contains(all, text) || text == "" && all != "" {
+			if all := strings.Join(n.Status().Disagreements, "\n"); !strings.Contains(all, text) || text == "" && all != "" {
 				return false
 			}
 		}
@@ -104,7 +104,7 @@ func (c walled) takesPart(name string) {
 	n := c.nodes[name]
 	newest := c.propose(arbiter.Register{Boot: boot("b")})
 	c.until("the newest record", c.timing().Heartbeat, func() bool { return n.Status().Index >= newest.Index })
-	newest = c.propose(arbiter.Beat{Boot: boot("b")})
+	newest = c.propose(arbiter.Renew{Boot: boot("b")})
 	r, err := n.Read(ctx)
 	if err != nil || r.Index < newest.Index {
 		c.t.Fatalf("%s read index %d after %d: %v", name, r.Index, newest.Index, err)
@@ -253,7 +253,7 @@ func TestASlowNetworkIsNoReasonForARelay(t *testing.T) {
 			time.Sleep(c.ttl) // Raft's calls now overlap, so it opens more connections, which delays one entry
 			for range 24 {
 				sent := time.Now()
-				if _, err := c.try(arbiter.Beat{Boot: boot("a")}, c.ttl/4); err != nil {
+				if _, err := c.try(arbiter.Renew{Boot: boot("a")}, c.ttl/4); err != nil {
 					t.Error(err)
 				}
 				time.Sleep(c.ttl/4 - time.Since(sent))
@@ -270,7 +270,7 @@ func TestANodeThatCannotBeReachedTakesPartAfterARestart(t *testing.T) {
 		term := c.nodes["arb"].state.Raft().CurrentTerm()
 		c.stop("a")
 		c.start("a")
-		if _, err := c.try(arbiter.Beat{Boot: boot("a")}, c.timing().Heartbeat); err != nil {
+		if _, err := c.try(arbiter.Renew{Boot: boot("a")}, c.timing().Heartbeat); err != nil {
 			t.Fatalf("the first beat: %v", err)
 		}
 		c.renews("a", 2, func() {})
@@ -292,7 +292,7 @@ func TestALeaderFoundByAskingGrantsNothingWithoutAMajority(t *testing.T) {
 		if r, err := c.nodes["a"].Read(ctx); err == nil {
 			t.Errorf("read %v", r)
 		}
-		if r, err := c.try(arbiter.Beat{Boot: boot("a")}, c.ttl); err == nil {
+		if r, err := c.try(arbiter.Renew{Boot: boot("a")}, c.ttl); err == nil {
 			t.Errorf("agreed on %v", r)
 		}
 		if s := c.nodes["a"].Status(); s.Quorum || s.Leader != "" {
@@ -322,7 +322,7 @@ func TestACopyOfANodeFindsNoLeader(t *testing.T) {
 		defer twin.Close()
 		ctx, cancel := context.WithTimeout(t.Context(), c.ttl)
 		defer cancel()
-		if _, err := twin.Propose(ctx, arbiter.Beat{Boot: boot("a")}); !errors.Is(err, arbiter.ErrNotProposed) {
+		if _, err := twin.Propose(ctx, arbiter.Renew{Boot: boot("a")}); !errors.Is(err, arbiter.ErrNotProposed) {
 			t.Errorf("the copy's beat: %v", err)
 		}
 	})
@@ -336,7 +336,7 @@ func TestANodeThatIsDownIsNotCalledUnreachable(t *testing.T) {
 			change()
 			for range 100 {
 				time.Sleep(c.timing().Heartbeat / 5)
-				if all := slices.Concat(c.nodes["a"].Status().Strangers, c.nodes["b"].Status().Strangers); len(all) > 0 {
+				if all := slices.Concat(c.nodes["a"].Status().Disagreements, c.nodes["b"].Status().Disagreements); len(all) > 0 {
 					t.Fatal(all)
 				}
 			}

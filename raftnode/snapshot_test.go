@@ -37,7 +37,7 @@ func TestTheLogStaysBoundedAndSurvivesARestart(t *testing.T) {
 		}
 		const most = threshold + trailing + 40 // the beats of two snapshot intervals come on top
 		for i := range 400 {
-			last = c.propose(arbiter.Beat{Boot: boot("a")})
+			last = c.propose(arbiter.Renew{Boot: boot("a")})
 			time.Sleep(100 * time.Millisecond)
 			for name, n := range c.nodes {
 				first, err := n.store.Storage().FirstIndex()
@@ -59,9 +59,9 @@ func TestTheLogStaysBoundedAndSurvivesARestart(t *testing.T) {
 			c.crash(name)
 		}
 		c.startSettled()
-		got := c.propose(arbiter.Beat{Boot: boot("a")})
-		if want := last.Nodes["a"].Beat + 1; got.Nodes["a"].Beat != want {
-			t.Errorf("after a restart of all the beat is %d, not %d", got.Nodes["a"].Beat, want)
+		got := c.propose(arbiter.Renew{Boot: boot("a")})
+		if want := last.Nodes["a"].Renewals + 1; got.Nodes["a"].Renewals != want {
+			t.Errorf("after a restart of all the beat is %d, not %d", got.Nodes["a"].Renewals, want)
 		}
 		if diff := cmp.Diff(last.Nodes["b"], got.Nodes["b"]); diff != "" {
 			t.Error(diff)
@@ -80,12 +80,12 @@ func TestANodeThatWasSentASnapshotStartsAgain(t *testing.T) {
 		leader, away := c.leader(), c.follower()
 		c.propose(arbiter.Register{Boot: boot(leader)})
 		c.crash(away)
-		c.propose(arbiter.Beat{Boot: boot(leader)})
-		c.propose(arbiter.Beat{Boot: boot(leader)})
+		c.propose(arbiter.Renew{Boot: boot(leader)})
+		c.propose(arbiter.Renew{Boot: boot(leader)})
 		c.snapshotAll()
 		for range 2 {
 			c.start(away)
-			last := c.propose(arbiter.Beat{Boot: boot(leader)})
+			last := c.propose(arbiter.Renew{Boot: boot(leader)})
 			c.until("it has the ledger", 5*time.Second, func() bool { return c.nodes[away].machine.Own().Index >= last.Index })
 			c.stop(away)
 		}
@@ -107,10 +107,10 @@ func TestAnAppendAfterASnapshotCanBeRepeated(t *testing.T) {
 		leader, away := c.leader(), c.follower()
 		c.members(leader)
 		c.crash(away)
-		c.beats(leader, c.ttl)
+		c.renewals(leader, c.ttl)
 		snapshotNow(t, c.nodes[leader])
 		next := c.nodes[leader].state.Raft().LastIndex() + 1
-		c.beats(leader, c.ttl)
+		c.renewals(leader, c.ttl)
 		c.tuneup = func(o *Options) {
 			o.disk = func(s storage) storage {
 				return tap{s, func(l *raft.Log) {
@@ -153,7 +153,7 @@ func TestASnapshotReplacesEntriesThatWereNotAgreed(t *testing.T) {
 				}
 				third := other(c, former, beater)
 				for range row.agreed - 1 {
-					c.propose(arbiter.Beat{Boot: boot(beater)})
+					c.propose(arbiter.Renew{Boot: boot(beater)})
 				}
 				snapshotNow(t, c.nodes[beater])
 				snapshotNow(t, c.nodes[third])
@@ -195,7 +195,7 @@ func TestAnIdleClustersLogStaysShort(t *testing.T) {
 		c.startAll()
 		c.propose(arbiter.Register{Boot: boot("a")})
 		for range 1100 {
-			c.propose(arbiter.Beat{Boot: boot("a")})
+			c.propose(arbiter.Renew{Boot: boot("a")})
 		}
 		time.Sleep(2*engine.SnapshotEvery + time.Second)
 		for name, n := range c.nodes {

@@ -31,7 +31,7 @@ func keepsItsLeader(t *testing.T, c *cluster, change func()) {
 	_, reign := c.nodes["a"].routes.Leader()
 	change()
 	for range 12 {
-		if _, err := c.try(arbiter.Beat{Boot: boot("a")}, c.ttl/4); err != nil {
+		if _, err := c.try(arbiter.Renew{Boot: boot("a")}, c.ttl/4); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(c.ttl / 4)

@@ -80,10 +80,10 @@ func TestAClusterOverMutualTLS(t *testing.T) {
 	other := other(c, leader) // in real time, the leader may be another one at the next look
 	c.propose(arbiter.Register{Boot: boot(other)})
 	c.stop(leader)
-	r := c.propose(arbiter.Beat{Boot: boot(other)})
+	r := c.propose(arbiter.Renew{Boot: boot(other)})
 	c.start(leader)
 	got, err := c.nodes[leader].Read(t.Context())
-	if err != nil || got.Nodes[other].Beat < r.Nodes[other].Beat {
+	if err != nil || got.Nodes[other].Renewals < r.Nodes[other].Renewals {
 		t.Errorf("after its restart %s reads %+v, %v", leader, got, err)
 	}
 }
@@ -94,7 +94,7 @@ func TestAVoterThatRefusesIsNoSpareVote(t *testing.T) {
 		c.startSettled()
 		own := c.tls["c"]
 		says := func(words string) bool {
-			return strings.Contains(strings.Join(c.nodes["a"].Status().Strangers, " "), words)
+			return strings.Contains(strings.Join(c.nodes["a"].Status().Disagreements, " "), words)
 		}
 		spare := func() bool { return arbiter.QuorumWithout(c.nodes["a"].Status().Seats, "b") }
 		c.stop("c")
@@ -102,7 +102,7 @@ func TestAVoterThatRefusesIsNoSpareVote(t *testing.T) {
 		c.start("c")
 		c.until("the refusal with its remedy", time.Minute, func() bool { return says("different certificate authorities") && !spare() })
 		if says("firewall") {
-			t.Errorf("%q", c.nodes["a"].Status().Strangers)
+			t.Errorf("%q", c.nodes["a"].Status().Disagreements)
 		}
 		c.stop("c")
 		c.until("no refusal by a stopped node", time.Minute, func() bool { return !says("can't") })
@@ -155,7 +155,7 @@ func TestWhoIsLetIn(t *testing.T) {
 	c := onLoopback(t, true, "a", "b", "c")
 	c.startAll()
 	c.leader()
-	stranger, foreign := issueInto(t, c.tls["b"], "stranger"), issue(t, "b")["b"]
+	outsider, foreign := issueInto(t, c.tls["b"], "stranger"), issue(t, "b")["b"]
 	client := func(x *cert.TLS) *tls.Config { return x.ClientFor("a") }
 	trusting := client(foreign)
 	trusting.VerifyConnection = nil // it wants in, whoever answers
@@ -179,7 +179,7 @@ func TestWhoIsLetIn(t *testing.T) {
 		{"TLS 1.2", old, wire.KindRequest, good, "version"},
 		{"no TLS at all", nil, wire.KindRequest, good, anyError},
 		{"another node's name", client(c.tls["c"]), wire.KindRequest, good, `the certificate is for node "c", not for "b"`},
-		{"a node of this authority that the file doesn't list", client(stranger), wire.KindRequest, with(func(g *wire.Greeting) { g.From = "stranger" }), "use the same configuration"},
+		{"a node of this authority that the file doesn't list", client(outsider), wire.KindRequest, with(func(g *wire.Greeting) { g.From = "stranger" }), "use the same configuration"},
 		{"this node itself", client(c.tls["a"]), wire.KindRequest, with(func(g *wire.Greeting) { g.From = "a" }), "lists no other node"},
 		{"another cluster", client(c.tls["b"]), wire.KindRequest, with(func(g *wire.Greeting) { g.Cluster = "billing" }), `not of "billing"`},
 		{"another ledger", client(c.tls["b"]), wire.KindRequest, with(func(g *wire.Greeting) { g.Ledger = "0000" }), "in different Raft clusters"},

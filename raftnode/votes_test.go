@@ -57,7 +57,7 @@ func TestANewVoteCountsWithWhoDoesNotKnowOfIt(t *testing.T) {
 				c.until("the new disk votes", 10*time.Second, func() bool { return c.nodes[lost].Status().Admitted })
 				end(c, leader)
 				c.net.Heal()
-				c.propose(arbiter.Beat{Boot: boot(third)})
+				c.propose(arbiter.Renew{Boot: boot(third)})
 			})
 		})
 	}

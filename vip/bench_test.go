@@ -25,10 +25,10 @@ func thousand(six bool) map[string][]Address {
 	return all
 }
 
-func (s *stage) permits(groups map[string][]Address, life time.Duration) []claim.Permit {
+func (s *stage) permits(groups map[string][]Address, lifetime time.Duration) []claim.Permit {
 	var permits []claim.Permit
 	for _, name := range groupNames(groups) {
-		permits = append(permits, s.permit(name, life))
+		permits = append(permits, s.permit(name, lifetime))
 	}
 	return permits
 }

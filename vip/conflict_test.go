@@ -21,7 +21,7 @@ import (
 // reports collects the conflicts that the node reports.
 type reports struct {
 	mu  sync.Mutex
-	all []claim.Stranger
+	all []claim.AddressConflict
 }
 
 func (s *stage) conflicts(k *Kernel) *reports {
@@ -30,7 +30,7 @@ func (s *stage) conflicts(k *Kernel) *reports {
 	ctx, stop := context.WithCancel(context.Background())
 	ended := make(chan error)
 	go func() {
-		ended <- k.Strangers(ctx, func(_ string, heard claim.Stranger) {
+		ended <- k.AddressConflicts(ctx, func(_ string, heard claim.AddressConflict) {
 			g.mu.Lock()
 			defer g.mu.Unlock()
 			g.all = append(g.all, heard)
@@ -48,14 +48,14 @@ func (s *stage) conflicts(k *Kernel) *reports {
 func (g *reports) heard(addr netip.Addr, mac net.HardwareAddr) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return slices.Contains(g.all, claim.Stranger{Address: addr.String(), Interface: "wire", MAC: mac.String()})
+	return slices.Contains(g.all, claim.AddressConflict{Address: addr.String(), Interface: "wire", MAC: mac.String()})
 }
 
 // but reports what was heard of others than one machine.
-func (g *reports) but(mac net.HardwareAddr) []claim.Stranger {
+func (g *reports) but(mac net.HardwareAddr) []claim.AddressConflict {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(g.all), func(s claim.Stranger) bool { return s.MAC == mac.String() })
+	return slices.DeleteFunc(slices.Clone(g.all), func(s claim.AddressConflict) bool { return s.MAC == mac.String() })
 }
 
 // asksUntil asks again and again: a busy machine may lose a question.

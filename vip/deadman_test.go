@@ -32,18 +32,18 @@ func TestPermitEndsByItself(t *testing.T) {
 		for _, addr := range []netip.Addr{vip4, vip6} {
 			t.Run(name+", "+addr.String(), func(t *testing.T) {
 				t.Parallel()
-				inTime(t, 1500*time.Millisecond, func(life time.Duration) error {
+				inTime(t, 1500*time.Millisecond, func(lifetime time.Duration) error {
 					s := newStage(t)
 					k := s.kernel()
 					p := s.probe(addr)
-					until := s.bind(k, "db", life).Until()
+					until := s.bind(k, "db", lifetime).Until()
 					answers := func() bool { r, e := p.answers(); return r > 0 && e > 0 }
 					within(t, patience, "an answer, or the permit's end", func() bool { return answers() || s.now() > until })
 					leave(k)
 					left := s.now()
 
 					lingered := false
-					within(t, tier.Limit(life+3500*time.Millisecond), "the address is off the link", func() bool {
+					within(t, tier.Limit(lifetime+3500*time.Millisecond), "the address is off the link", func() bool {
 						over, on := s.now() > until, s.has(addr)
 						lingered = lingered || on && over
 						return !on
@@ -77,23 +77,23 @@ func TestExtensionLosesNothing(t *testing.T) {
 	for _, addr := range []netip.Addr{vip4, vip6} {
 		t.Run(addr.String(), func(t *testing.T) {
 			t.Parallel()
-			inTime(t, time.Second, func(life time.Duration) error {
+			inTime(t, time.Second, func(lifetime time.Duration) error {
 				s := newStage(t)
 				k := s.kernel()
 				s.bind(k, "db", time.Minute)
 				p := s.probe(addr)
 				defer p.halt()
 				within(t, patience, "the address answers", func() bool { _, e := p.answers(); return e > 0 })
-				from, until, timely := s.now(), s.now()+life, true
-				renew := func(life time.Duration) {
-					next := s.bind(k, "db", life).Until()
+				from, until, timely := s.now(), s.now()+lifetime, true
+				renew := func(lifetime time.Duration) {
+					next := s.bind(k, "db", lifetime).Until()
 					until, timely = next, timely && s.now() < until-mostSlack-guard.Jitter
 				}
-				beat := time.NewTicker(100 * time.Millisecond)
-				defer beat.Stop()
-				for sent := 0; timely && (s.now() < from+2*life || sent < 500); _, sent = p.lost(from, s.now()) {
-					renew(life)
-					<-beat.C
+				renewal := time.NewTicker(100 * time.Millisecond)
+				defer renewal.Stop()
+				for sent := 0; timely && (s.now() < from+2*lifetime || sent < 500); _, sent = p.lost(from, s.now()) {
+					renew(lifetime)
+					<-renewal.C
 				}
 				renew(time.Minute)
 				if k.timing.lateness > 0 {
@@ -188,11 +188,11 @@ func TestLifetimeIsWhatAFlushedGuardLeaves(t *testing.T) {
 	for _, addr := range []netip.Addr{vip4, vip6} {
 		t.Run(addr.String(), func(t *testing.T) {
 			t.Parallel()
-			inTime(t, 1300*time.Millisecond, func(life time.Duration) error {
+			inTime(t, 1300*time.Millisecond, func(lifetime time.Duration) error {
 				s := newStage(t)
 				k := s.kernel(shared)
 				p := s.probe(addr)
-				until := s.bind(k, "db", life).Until()
+				until := s.bind(k, "db", lifetime).Until()
 				s.onNode("nft", "flush", "ruleset")
 				within(t, patience, "the address is off the link", func() bool { return !s.has(addr) })
 				p.halt()

@@ -78,7 +78,7 @@ func WhyUnroutable(addresses []Address) ([]problem.Problem, error) {
 
 // WhoHas probes for addresses as [Kernel.Ask] does, until all are found or ctx ends. It returns the
 // other hosts that have them, by [Address.Key].
-func WhoHas(ctx context.Context, addresses []Address) (found map[string]claim.Stranger, err error) {
+func WhoHas(ctx context.Context, addresses []Address) (found map[string]claim.AddressConflict, err error) {
 	const probePause = 300 * time.Millisecond
 	sender, err := neighbour.DialSender()
 	if err != nil {
@@ -94,7 +94,7 @@ func WhoHas(ctx context.Context, addresses []Address) (found map[string]claim.St
 	for _, a := range addresses {
 		targets = append(targets, probeTarget("all", a, a.Interface))
 	}
-	found = map[string]claim.Stranger{}
+	found = map[string]claim.AddressConflict{}
 	ctx, cancel := context.WithCancel(ctx)
 	var mu sync.Mutex
 	var reader sync.WaitGroup
@@ -118,6 +118,6 @@ func WhoHas(ctx context.Context, addresses []Address) (found map[string]claim.St
 	cancel()
 	reader.Wait()
 	// A router with proxy ARP is recognised only after its first reply has been reported.
-	maps.DeleteFunc(found, func(_ string, s claim.Stranger) bool { return detector.IsProxy(s.MAC) })
+	maps.DeleteFunc(found, func(_ string, s claim.AddressConflict) bool { return detector.IsProxy(s.MAC) })
 	return found, errors.Join(err, unsent)
 }

@@ -420,7 +420,7 @@ func (k *Kernel) sendPermitted(b announcement, frame []byte) error {
 
 // Ask probes once for each address of the groups, as a host does before it uses an address. It
 // sends an ARP probe (RFC 5227 section 2.1.1) or a neighbour solicitation (RFC 4862 section 5.4.2),
-// from which neighbours learn nothing. [Kernel.Strangers] receives the replies. The groups may be
+// from which neighbours learn nothing. [Kernel.AddressConflicts] receives the replies. The groups may be
 // up or down, and no other call is delayed.
 func (k *Kernel) Ask(groups ...string) error {
 	targets, err := k.probeTargets(groups)
@@ -439,11 +439,11 @@ func (k *Kernel) probeTargets(names []string) (targets []neighbour.Target, err e
 	return targets, err
 }
 
-// Strangers reports address conflicts: other hosts that claim an address that [Kernel.Ask] has
+// AddressConflicts reports address conflicts: other hosts that claim an address that [Kernel.Ask] has
 // probed for. It returns when ctx ends, or with an error when it can no longer receive. It ignores
 // this node's own interfaces, of which several may be in one segment, and routers with proxy ARP.
 // If several hosts have the same address, it reports one of them.
-func (k *Kernel) Strangers(ctx context.Context, report func(group string, s claim.Stranger)) error {
+func (k *Kernel) AddressConflicts(ctx context.Context, report func(group string, s claim.AddressConflict)) error {
 	return k.conflicts.Listen(ctx, func(t neighbour.Target, mac net.HardwareAddr) { report(t.Group, conflictOf(t, mac)) })
 }
 
@@ -461,8 +461,8 @@ func probeError(failures []neighbour.Failure) error {
 	return errors.Join(errs...)
 }
 
-func conflictOf(t neighbour.Target, mac net.HardwareAddr) claim.Stranger {
-	return claim.Stranger{Address: t.Name, Interface: t.Via, MAC: mac.String()}
+func conflictOf(t neighbour.Target, mac net.HardwareAddr) claim.AddressConflict {
+	return claim.AddressConflict{Address: t.Name, Interface: t.Via, MAC: mac.String()}
 }
 
 // Hold holds back the data that a group's port sends from any address, until Release or Discard.

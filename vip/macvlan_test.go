@@ -239,7 +239,7 @@ func TestVirtualMACIsAdopted(t *testing.T) {
 	p.losesNothing(from)
 }
 
-func TestReconcileMendsTheLink(t *testing.T) {
+func TestReconcileFixesTheLink(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	for _, tt := range []struct {

@@ -37,9 +37,9 @@ func TestManyAddressesAreSilentAfterTheirPermit(t *testing.T) {
 	s := newStage(t)
 	k := s.kernel(crowd)
 	for _, addr := range []netip.Addr{vip4, vip6} {
-		inTime(t, 1200*time.Millisecond, func(life time.Duration) error {
+		inTime(t, 1200*time.Millisecond, func(lifetime time.Duration) error {
 			p := s.probe(addr)
-			until := s.bind(k, "db", life).Until()
+			until := s.bind(k, "db", lifetime).Until()
 			p.outlast(until + 1500*time.Millisecond)
 			spared := s.has(addr)
 			p.halt()
@@ -69,8 +69,8 @@ func TestManyAddressesAreRenewedInTime(t *testing.T) {
 		t.Error("renewed though their lives were long enough")
 	}
 	until := s.bind(k, "db", first-s.now()+200*time.Millisecond).Until()
-	if lives := k.groups.byName["db"].placedUntil; lives <= first || lives < until {
-		t.Errorf("they live until %v, which is before the permit's end %v", lives, until)
+	if lifetime := k.groups.byName["db"].placedUntil; lifetime <= first || lifetime < until {
+		t.Errorf("they live until %v, which is before the permit's end %v", lifetime, until)
 	}
 	if got := s.reconcile(k); len(got) > 0 {
 		t.Errorf("a reconciliation changed %v", got)

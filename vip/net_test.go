@@ -186,14 +186,14 @@ func shared(o *Options) { o.shared = true }
 
 // permit is a real one, for a life counted from now: only the rule makes permits, so a machine of an
 // unprotected group is asked.
-func (s *stage) permit(group string, life time.Duration) claim.Permit {
-	return permitFrom(s.t, group, s.now(), life)
+func (s *stage) permit(group string, lifetime time.Duration) claim.Permit {
+	return permitFrom(s.t, group, s.now(), lifetime)
 }
 
-func permitFrom(t testing.TB, group string, now, life time.Duration) claim.Permit {
+func permitFrom(t testing.TB, group string, now, lifetime time.Duration) claim.Permit {
 	t.Helper()
 	m := claim.New(claim.Config{
-		Group: group, Self: arbiter.Boot{Node: "a", Kernel: "1", Incarnation: "1"}, Protection: arbiter.ProtectVRRP, TTL: life,
+		Group: group, Self: arbiter.Boot{Node: "a", Kernel: "1", Incarnation: "1"}, Protection: arbiter.ProtectVRRP, TTL: lifetime,
 	})
 	actions := m.Step(now, claim.Wanted{Up: true})
 	actions = append(actions, m.Step(now, claim.Promoted{})...)
@@ -207,10 +207,10 @@ func permitFrom(t testing.TB, group string, now, life time.Duration) claim.Permi
 }
 
 // bind returns the permit that the group is up with.
-func (s *stage) bind(k *Kernel, group string, life time.Duration) claim.Permit {
+func (s *stage) bind(k *Kernel, group string, lifetime time.Duration) claim.Permit {
 	s.t.Helper()
 	for try := 1; ; try++ {
-		p := s.permit(group, life)
+		p := s.permit(group, lifetime)
 		if err := k.Bind(p); try == bindTries || !s.usedUp(p.Until(), err) {
 			s.must(err)
 			return p
@@ -227,14 +227,14 @@ func (s *stage) usedUp(until time.Duration, err error) bool {
 
 // inTime plays a scene that must show something before a short permit ends. If a stall prevents
 // that, play returns an error and gets a longer life. A failure that play reports to t stands.
-func inTime(t *testing.T, life time.Duration, play func(life time.Duration) error) {
+func inTime(t *testing.T, lifetime time.Duration, play func(lifetime time.Duration) error) {
 	t.Helper()
-	for longest := life + 6*time.Second; !t.Failed(); life += 2 * time.Second {
-		err := play(life)
+	for longest := lifetime + 6*time.Second; !t.Failed(); lifetime += 2 * time.Second {
+		err := play(lifetime)
 		if err == nil {
 			return
 		}
-		if t.Logf("with a permit for %v: %v", life, err); life == longest {
+		if t.Logf("with a permit for %v: %v", lifetime, err); lifetime == longest {
 			t.Fatal("no permit was long enough")
 		}
 	}
@@ -299,9 +299,9 @@ const patience = 30 * time.Second
 // that began when the limit was over, because the test itself may have stood still until then.
 func within(t testing.TB, limit time.Duration, what string, holds func() bool) {
 	t.Helper()
-	look := time.NewTicker(5 * time.Millisecond)
-	defer look.Stop()
-	for end := time.Now().Add(limit); ; <-look.C {
+	check := time.NewTicker(5 * time.Millisecond)
+	defer check.Stop()
+	for end := time.Now().Add(limit); ; <-check.C {
 		last := time.Now().After(end)
 		if holds() {
 			return

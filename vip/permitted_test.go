@@ -10,10 +10,10 @@ import (
 )
 
 // permitFor is a permit for some addresses of a group.
-func (s *stage) permitFor(group, addresses string, life time.Duration) claim.Permit {
+func (s *stage) permitFor(group, addresses string, lifetime time.Duration) claim.Permit {
 	s.t.Helper()
 	m := claim.New(claim.Config{
-		Group: group, Self: arbiter.Boot{Node: "a", Kernel: "1", Incarnation: "1"}, Protection: arbiter.ProtectVRRP, TTL: life, Addresses: addresses,
+		Group: group, Self: arbiter.Boot{Node: "a", Kernel: "1", Incarnation: "1"}, Protection: arbiter.ProtectVRRP, TTL: lifetime, Addresses: addresses,
 	})
 	for _, a := range m.Step(s.now(), claim.Wanted{Up: true}) {
 		if p, ok := a.(claim.Promote); ok {

@@ -27,24 +27,24 @@ func twoCrowds(o *Options) {
 }
 
 // bindAll binds groups until the same instant, as a beat does.
-func (s *stage) bindAll(k *Kernel, life time.Duration, groups ...string) (until time.Duration) {
+func (s *stage) bindAll(k *Kernel, lifetime time.Duration, groups ...string) (until time.Duration) {
 	s.t.Helper()
-	until, err := s.tryBindAll(k, life, groups...)
+	until, err := s.tryBindAll(k, lifetime, groups...)
 	s.must(err)
 	return until
 }
 
-func (s *stage) tryBindAll(k *Kernel, life time.Duration, groups ...string) (until time.Duration, err error) {
+func (s *stage) tryBindAll(k *Kernel, lifetime time.Duration, groups ...string) (until time.Duration, err error) {
 	var permits []claim.Permit
 	now := s.now()
 	for _, g := range groups {
-		permits = append(permits, permitFrom(s.t, g, now, life))
+		permits = append(permits, permitFrom(s.t, g, now, lifetime))
 	}
 	return permits[0].Until(), k.Bind(permits...)
 }
 
 // pooled has all groups of twoCrowds up, and in the pool.
-func (s *stage) pooled(k *Kernel, life time.Duration) (until time.Duration) {
+func (s *stage) pooled(k *Kernel, lifetime time.Duration) (until time.Duration) {
 	s.t.Helper()
 	if !k.guard.Owned() {
 		tier.Skip(s.t, tier.Inapplicable, "a pool needs Linux 6.9")
@@ -53,7 +53,7 @@ func (s *stage) pooled(k *Kernel, life time.Duration) (until time.Duration) {
 		s.bindAll(k, time.Minute, "db", "a", "b")
 		s.bindAll(k, time.Minute, "db", "a", "b")
 		var err error
-		if until, err = s.tryBindAll(k, life, "db", "a", "b"); try == bindTries || !s.usedUp(until, err) {
+		if until, err = s.tryBindAll(k, lifetime, "db", "a", "b"); try == bindTries || !s.usedUp(until, err) {
 			s.must(err)
 			break
 		}
@@ -202,12 +202,12 @@ func TestPoolFollowsEveryPermit(t *testing.T) {
 			err = k.Sweep(groupNames(until))
 		default:
 			var permits []claim.Permit
-			now, life := s.now(), time.Duration(10+random.IntN(50))*time.Minute
+			now, lifetime := s.now(), time.Duration(10+random.IntN(50))*time.Minute
 			for i, g := range some {
 				if random.IntN(8) == 0 {
-					life -= time.Minute
+					lifetime -= time.Minute
 				}
-				permits = append(permits, permitFrom(t, g, now, life))
+				permits = append(permits, permitFrom(t, g, now, lifetime))
 				until[g] = permits[i].Until()
 			}
 			err = k.Bind(permits...)
@@ -236,13 +236,13 @@ func TestASlowDissolutionAddsNoTime(t *testing.T) {
 	k := s.kernel(twoCrowds, func(o *Options) { o.Clock = clock.now })
 	for reading := 1; reading <= 3; reading++ {
 		until := s.pooled(k, time.Minute)
-		clock.read, clock.look = 0, func(read int) {
+		clock.read, clock.check = 0, func(read int) {
 			if read == reading {
 				<-time.After(2 * mostSlack)
 			}
 		}
 		err := k.guard.DissolvePool()
-		if clock.look = nil; err != nil || !s.endsBy(k, "db", until) {
+		if clock.check = nil; err != nil || !s.endsBy(k, "db", until) {
 			t.Errorf("held up after reading %d, the group is closed: %v", reading, err)
 		}
 	}

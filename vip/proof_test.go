@@ -12,16 +12,16 @@ import (
 
 // watchedClock calls look after each reading that the Kernel takes, and before it has it.
 type watchedClock struct {
-	s    *stage
-	look func(reading int) // nil: not watched
-	read int
+	s     *stage
+	check func(reading int) // nil: not watched
+	read  int
 }
 
 func (c *watchedClock) now() time.Duration {
 	now := c.s.now()
-	if c.look != nil {
+	if c.check != nil {
 		c.read++
-		c.look(c.read)
+		c.check(c.read)
 	}
 	return now
 }
@@ -41,13 +41,13 @@ func TestGuardThatWasArmedTooLateIsArmedAnew(t *testing.T) {
 		}
 		k.timing.slack = leastSlack
 		permit := s.permit("db", time.Minute)
-		clock.read, clock.look = 0, func(read int) {
+		clock.read, clock.check = 0, func(read int) {
 			if read == reading {
 				<-time.After(pause)
 			}
 		}
 		err := k.Bind(permit)
-		clock.look = nil
+		clock.check = nil
 		if clock.read < reading {
 			t.Logf("Bind reads the clock %d times", clock.read)
 			return
@@ -68,9 +68,9 @@ func TestGuardOpensAlthoughEveryAttemptIsSlow(t *testing.T) {
 	clock := &watchedClock{s: s}
 	k := s.kernel(func(o *Options) { o.Clock = clock.now })
 	permit := s.permit("db", time.Minute)
-	clock.look = func(int) { <-time.After(mostSlack * 6 / 10) } // twice between the choice of a timeout and its commit
+	clock.check = func(int) { <-time.After(mostSlack * 6 / 10) } // twice between the choice of a timeout and its commit
 	err := k.Bind(permit)
-	clock.look = nil
+	clock.check = nil
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -98,14 +98,14 @@ func TestNoAddressIsThereBeforeItsGuardIsReadBack(t *testing.T) {
 	s := newStage(t)
 	clock := &watchedClock{s: s}
 	k := s.kernel(shared, func(o *Options) { o.Clock = clock.now })
-	clock.look = func(read int) {
+	clock.check = func(read int) {
 		if s.has(vip4) || s.has(vip6) {
 			t.Errorf("at reading %d of the clock an address is on its link", read)
 		}
 		s.onNode("nft", "flush set inet solevip_test live4; flush set inet solevip_test live6; flush set arp solevip_test live4")
 	}
 	err := k.Bind(s.permit("db", time.Minute))
-	clock.look = nil
+	clock.check = nil
 	if err == nil {
 		t.Error("Bind says that all is well")
 	}

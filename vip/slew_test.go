@@ -36,16 +36,16 @@ func TestGuardIsArmedShorterWhileTimeIsSlewed(t *testing.T) {
 	s := newStage(t)
 	var slew float64
 	k := s.kernel(func(o *Options) { o.Slew = func() (float64, error) { return slew, nil } })
-	const life = time.Minute
+	const lifetime = time.Minute
 	check := func(when string, want time.Duration) {
 		began := s.now()
-		s.bind(k, "db", life)
+		s.bind(k, "db", lifetime)
 		open := s.group(k, "db").Addresses[0].Open
 		if took := s.now() - began; open > want || open+took < want-mostSlack-guard.Jitter {
 			t.Errorf("%s: open for %v after %v, want %v", when, open, took, want)
 		}
 	}
-	check("not slewed", life)
+	check("not slewed", lifetime)
 	slew = -0.02
-	check("an extension while slewed", life*916/1000)
+	check("an extension while slewed", lifetime*916/1000)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/solevip/solevip/vip/internal/guard"
 )
 
-func TestSweepClearsWhatAnEarlierLifeLeft(t *testing.T) {
+func TestSweepClearsWhatAnEarlierProcessLeft(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	s := newStage(t)
@@ -117,16 +117,16 @@ func TestSlowSweepKeepsTheGroupAndAddsNoTime(t *testing.T) {
 
 		clock := &watchedClock{s: s}
 		pause := func(read int) {
-			if clock.look != nil && read == reading {
+			if clock.check != nil && read == reading {
 				<-time.After(4 * guard.Jitter)
 			}
 		}
 		k := s.kernel(func(o *Options) { // with one more address
 			o.Clock = func() time.Duration { pause(clock.read + 1); return clock.now() }
 		})
-		clock.look = pause
+		clock.check = pause
 		s.must(k.Sweep([]string{"db"}))
-		if clock.look = nil; clock.read < reading {
+		if clock.check = nil; clock.read < reading {
 			return
 		}
 		if !s.has(vip4) {
@@ -143,10 +143,10 @@ func TestSlowSweepKeepsTheGroupAndAddsNoTime(t *testing.T) {
 func TestAdoptedGroupEndsOnTime(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
-	inTime(t, 400*time.Millisecond, func(life time.Duration) error {
+	inTime(t, 400*time.Millisecond, func(lifetime time.Duration) error {
 		s := newStage(t)
 		earlier := s.kernel()
-		until := s.bind(earlier, "db", life).Until()
+		until := s.bind(earlier, "db", lifetime).Until()
 		earlier.disconnect()
 		k := s.kernel()
 		if err := k.Sweep([]string{"db", "web"}); err != nil {

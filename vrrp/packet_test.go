@@ -112,8 +112,8 @@ func TestVectorsBothWays(t *testing.T) {
 	}
 }
 
-// mend makes the checksum right again, in the usual dialect.
-func mend(b []byte, src, dst netip.Addr) {
+// fix makes the checksum right again, in the usual dialect.
+func fix(b []byte, src, dst netip.Addr) {
 	n, err := extent(b, src.Is6())
 	if err != nil {
 		return // refused for another reason, before anybody looks at the checksum
@@ -131,7 +131,7 @@ func TestParseToleratesPaddingAndReservedBits(t *testing.T) {
 	v := vectors[3]
 	b := unhex(t, v.hex)
 	b[4] |= 0xa0 // RFC 9568 section 5.2.6: ignored on reception
-	mend(b, v.src, v.dst)
+	fix(b, v.src, v.dst)
 	b = append(b, make([]byte, 10)...) // a short Ethernet frame is filled up to 46 bytes
 	got, err := Parse(b, v.src, v.dst)
 	if err != nil {
@@ -169,7 +169,7 @@ func TestParseRefuses(t *testing.T) {
 		t.Run(r.name, func(t *testing.T) {
 			v := vectors[r.of]
 			b := r.spoil(unhex(t, v.hex))
-			mend(b, v.src, v.dst)
+			fix(b, v.src, v.dst)
 			got, err := Parse(b, v.src, v.dst)
 			if !errors.Is(err, ErrMalformed) || !strings.Contains(err.Error(), r.want) {
 				t.Errorf("error %v, want one about %q", err, r.want)
@@ -284,14 +284,14 @@ func FuzzParse(f *testing.F) {
 		f.Add(unhex(f, v.hex), v.src.Is6(), false)
 		f.Add(unhex(f, v.hex), v.src.Is6(), true)
 	}
-	f.Fuzz(func(t *testing.T, b []byte, six, mended bool) {
+	f.Fuzz(func(t *testing.T, b []byte, six, fixed bool) {
 		src, dst := alice, group
 		if six {
 			src, dst = alice6, group6
 		}
-		if mended {
+		if fixed {
 			b = append([]byte(nil), b...)
-			mend(b, src, dst)
+			fix(b, src, dst)
 		}
 		a, err := Parse(b, src, dst)
 		if err != nil {

@@ -20,7 +20,7 @@ func Problems(s api.Status, g api.Group) []api.Problem {
 	for _, p := range tasks.For(s, g.Name) {
 		if p.Group == g.Name && (p.Code.OfDatabase() || p.Code == problem.OtherRelease) && (p.ReportedBy != "" || !g.Verdict.Passing) {
 			p.What = strings.TrimPrefix(p.What, problem.DatabaseSubject(g.Name)+": ") // the first line names it
-			l.add(p, p.ReportedBy == "" || p.Code == problem.ExtraTransactions || p.Code == problem.Behind)
+			l.add(p, p.ReportedBy == "" || p.Code == problem.ErrantTransactions || p.Code == problem.Behind)
 		}
 	}
 	if !cause.IsZero() {
@@ -40,7 +40,7 @@ func Problems(s api.Status, g api.Group) []api.Problem {
 		}
 		justRan := cmp.Or(p.RunOn, s.Node) == s.Node && p.Command == problem.Solevip("db", "status", g.Name)
 		switch {
-		case p.Advice() == "" && (p.Code == problem.DatabaseSettling || p.Code == problem.BeingMended):
+		case p.Advice() == "" && (p.Code == problem.DatabaseSettling || p.Code == problem.BeingFixed):
 			p.Remedy = "no action yet; check again in a few seconds"
 		case justRan:
 			p.Remedy, p.Command, p.RunOn = "check the database server's log, and solevip's", journal, cmp.Or(p.Node, p.RunOn)
@@ -70,8 +70,8 @@ func ownProblems(self string, g api.Group) (out []api.Problem) {
 	if s == nil {
 		return nil
 	}
-	if s.Extra != "" {
-		out = append(out, api.Problem{Code: problem.ExtraTransactions, Node: self, What: self + " has errant transactions: " + s.Extra})
+	if s.Errant != "" {
+		out = append(out, api.Problem{Code: problem.ErrantTransactions, Node: self, What: self + " has errant transactions: " + s.Errant})
 	}
 	for _, p := range s.Problems {
 		if expected := s.Stopped || s.NotSetUp && s.Copying.Phase != ""; !expected || p.Code != problem.ServerDown {
@@ -109,7 +109,7 @@ func overlap(a, b string) bool { return strings.Contains(a, b) || strings.Contai
 func (l *list) addUncoded(self string, g api.Group) {
 	add := func(p api.Problem, text string) {
 		shown := func(has api.Problem) bool {
-			explains := has.Node == p.Node && slices.Contains([]problem.Code{problem.ServerStopped, problem.ExtraTransactions, problem.NeedsCopy, problem.OnlyCopy}, has.Code)
+			explains := has.Node == p.Node && slices.Contains([]problem.Code{problem.ServerStopped, problem.ErrantTransactions, problem.NeedsCopy, problem.OnlyCopy}, has.Code)
 			return explains || strings.Contains(has.String(), text)
 		}
 		if text != "" && !strings.Contains(Headline(g), text) && !slices.ContainsFunc(*l, shown) {
@@ -126,7 +126,7 @@ func (l *list) addUncoded(self string, g api.Group) {
 			n.Note = cmp.Or(d.Server.Failed, n.Note)
 		}
 		add(api.Problem{Code: problem.Other, Node: n.Node, What: n.Node + ": "}, n.Note)
-		if len(g.Candidates) == 0 && d.Writer != "" && (d.Partner == "" || d.Partner == n.Node) {
+		if len(g.Candidates) == 0 && d.Primary != "" && (d.Standby == "" || d.Standby == n.Node) {
 			add(api.Problem{Code: problem.Other, Node: n.Node, What: n.Node + " can't take over: "}, n.Why)
 		}
 	}
@@ -136,9 +136,9 @@ func (l *list) addUncoded(self string, g api.Group) {
 // keeps replicating with them, so it reports them as a problem.
 func Errant(s *api.DatabaseServer) string {
 	for _, p := range s.Problems {
-		if p.Code == problem.ExtraTransactions {
-			return cmp.Or(s.Extra, p.Text)
+		if p.Code == problem.ErrantTransactions {
+			return cmp.Or(s.Errant, p.Text)
 		}
 	}
-	return s.Extra
+	return s.Errant
 }

@@ -17,10 +17,10 @@ func Headline(g api.Group) string {
 		return g.Name + ": " + summary
 	case summary == "":
 		return verdict
-	case g.Verdict.State == api.StateReady && g.Paired() && g.Database.DetachedBy == "":
+	case g.Verdict.State == api.StateReady && g.HasStandby() && g.Database.DetachedBy == "":
 		d := g.Database
-		return fmt.Sprintf("%s (%s writes; %s has every acknowledged write)", verdict, d.Writer, d.Partner)
-	case g.Verdict.State == api.StateNoFailover && g.Database.Partner == "" && g.Database.DetachedBy == "":
+		return fmt.Sprintf("%s (%s writes; %s has every acknowledged write)", verdict, d.Primary, d.Standby)
+	case g.Verdict.State == api.StateNoFailover && g.Database.Standby == "" && g.Database.DetachedBy == "":
 		return verdict + " (" + summary + "); no standby confirms its commits" // explains "alone"
 	}
 	return verdict + " (" + summary + ")"
@@ -31,18 +31,18 @@ func Headline(g api.Group) string {
 func Caption(g api.Group) string {
 	d := g.Database
 	switch summary := summarize(g); {
-	case d.Partner == "" && d.Spare != "" && g.Verdict.UpOn != "":
-		return d.Writer + " is the primary, and " + d.Spare + " is becoming the synchronous standby"
+	case d.Standby == "" && d.Spare != "" && g.Verdict.UpOn != "":
+		return d.Primary + " is the primary, and " + d.Spare + " is becoming the synchronous standby"
 	case summary == "" || g.Verdict.State == "" || d.DetachedBy != "":
 		return summary
 	case takingOver(g):
-		return "clients can't write until " + d.Writer + " has taken over"
+		return "clients can't write until " + d.Primary + " has taken over"
 	case g.Verdict.State == api.StateDown:
-		return "clients can't write; the last primary was " + d.Writer
-	case d.Partner == "":
-		return d.Writer + " is the primary, and has no synchronous standby"
+		return "clients can't write; the last primary was " + d.Primary
+	case d.Standby == "":
+		return d.Primary + " is the primary, and has no synchronous standby"
 	}
-	return d.Writer + " is the primary, and " + d.Partner + " is the synchronous standby"
+	return d.Primary + " is the primary, and " + d.Standby + " is the synchronous standby"
 }
 
 // summarize says which members have the writes, without the verdict's cause. It is "" if that is
@@ -52,29 +52,29 @@ func summarize(g api.Group) string {
 	switch {
 	case state == "":
 		return g.Data()
-	case d.Writer == "" || state == api.StateUnknown:
+	case d.Primary == "" || state == api.StateUnknown:
 		return ""
 	case state == api.StateReady || d.DetachedBy != "":
 		return g.Data()
 	case takingOver(g):
 		return "nobody writes"
 	case state == api.StateDown:
-		return fmt.Sprintf("nobody writes; %s wrote last", d.Writer)
+		return fmt.Sprintf("nobody writes; %s wrote last", d.Primary)
 	case g.Failsafe && !d.NoWrites.IsZero(): // only the holder sees its server
 		return ""
-	case d.Partner == "" && d.Synchronous && d.Spare != "": // a replacement: no commit exists only once
+	case d.Standby == "" && d.Synchronous && d.Spare != "": // a replacement: no commit exists only once
 		return ""
-	case d.Partner == "":
-		return d.Writer + " writes, alone"
-	case slices.ContainsFunc(d.Nodes, func(n api.DatabaseNode) bool { return n.Node == d.Partner && n.Complete }):
-		return fmt.Sprintf("%s writes; %s has every acknowledged write", d.Writer, d.Partner)
+	case d.Standby == "":
+		return d.Primary + " writes, alone"
+	case slices.ContainsFunc(d.Nodes, func(n api.DatabaseNode) bool { return n.Node == d.Standby && n.Complete }):
+		return fmt.Sprintf("%s writes; %s has every acknowledged write", d.Primary, d.Standby)
 	}
-	return d.Writer + " writes"
+	return d.Primary + " writes"
 }
 
 // takingOver reports whether the node that the ledger names as the primary is not promoted yet. The
 // ledger names it before the promotion, so it may never have written.
 func takingOver(g api.Group) bool {
 	cause := g.Verdict.Cause
-	return cause.Code == problem.UnderWay && !g.Held && cause.Node == g.Holder && g.Holder == g.Database.Writer && (g.Next == "" || g.Next == g.Holder)
+	return cause.Code == problem.UnderWay && !g.Held && cause.Node == g.Holder && g.Holder == g.Database.Primary && (g.Next == "" || g.Next == g.Holder)
 }

@@ -96,7 +96,7 @@ func state(n api.DatabaseNode) string {
 
 func lag(d *api.Database, n api.DatabaseNode) string {
 	switch {
-	case d.Writer == "" || n.Node == d.Writer:
+	case d.Primary == "" || n.Node == d.Primary:
 		return "-"
 	case n.LagMS == nil && n.LagBytes == nil:
 		return unknown
@@ -117,7 +117,7 @@ func takeOver(g api.Group, n api.DatabaseNode) string {
 		c = g.Candidates[i]
 	}
 	switch {
-	case n.Node == g.Database.Writer:
+	case n.Node == g.Database.Primary:
 		return "-"
 	case c.CanTakeOver && n.State == api.DatabaseNotReplaying:
 		return "yes (replays first)"
@@ -127,14 +127,14 @@ func takeOver(g api.Group, n api.DatabaseNode) string {
 		return "yes"
 	case n.Node == g.Holder:
 		return "taking over"
-	case n.Async && n.Node != g.Database.Partner:
+	case n.Async && n.Node != g.Database.Standby:
 		return "no (async by configuration)"
 	case g.Verdict.State == api.StateUnknown:
 		if code := g.Verdict.Cause.Code; code == problem.NoQuorum {
 			return unknown + briefly(code)
 		}
 		return unknown + " (primary's state unknown)"
-	case c.Obstacle.Code == problem.NodeOnStandby || n.State == api.DatabaseStreaming: // nothing else in its row explains the answer
+	case c.Obstacle.Code == problem.NodeOutOfService || n.State == api.DatabaseStreaming: // nothing else in its row explains the answer
 		return "no" + briefly(c.Obstacle.Code)
 	}
 	return "no"
@@ -143,9 +143,9 @@ func takeOver(g api.Group, n api.DatabaseNode) string {
 // obstacles are the reasons that fit into the table.
 var obstacles = map[problem.Code]string{
 	problem.MayLackWrites:     "async",
-	problem.NoPartner:         "not synchronous",
+	problem.NoStandby:         "not synchronous",
 	problem.Behind:            "lag",
-	problem.NodeOnStandby:     "out of service",
+	problem.NodeOutOfService:  "out of service",
 	problem.Maintenance:       "maintenance",
 	problem.FencePathBroken:   "can't fence",
 	problem.NoQuorum:          "no quorum",

@@ -31,7 +31,7 @@ func Health(s api.Status, node string) Fault {
 	switch {
 	case !s.Quorum:
 		return Fault{What: s.Node + " has no quorum"}
-	case n.BeatAgeMS < 0 || n.Silent || n.Fenced || n.Failsafe || n.Barred:
+	case n.RenewalAgeMS < 0 || n.Silent || n.Fenced || n.Failsafe || n.Barred:
 		return Fault{What: node + " is " + n.State()}
 	}
 	for _, p := range s.Problems {
@@ -43,8 +43,8 @@ func Health(s api.Status, node string) Fault {
 		if g.Reads != "" || !slices.Contains(g.Members, node) { // the readers' VIPs follow their database
 			continue
 		}
-		if d := g.Database; d != nil && server(d, node).State == api.DatabaseUnknown && whyUnfit(s, g, node) != "" {
-			return Fault{What: g.Name + ": " + whyUnfit(s, g, node)} // no report will come, as with a broken program
+		if d := g.Database; d != nil && server(d, node).State == api.DatabaseUnknown && whyIneligible(s, g, node) != "" {
+			return Fault{What: g.Name + ": " + whyIneligible(s, g, node)} // no report will come, as with a broken program
 		}
 		if f := cmp.Or(ofServer(g, node), ofMember(s, g, node)); f.What != "" {
 			return Fault{g.Name + ": " + f.What, f.Passing}
@@ -86,7 +86,7 @@ func ofServer(g api.Group, node string) Fault {
 		}
 	}
 	switch n := server(d, node); {
-	case node == d.Writer && n.State == api.DatabaseRunning:
+	case node == d.Primary && n.State == api.DatabaseRunning:
 	case n.State != api.DatabaseStreaming:
 		state := cmp.Or(n.State, api.DatabaseUnknown)
 		return Fault{fmt.Sprintf("the state of the database server on %s is %s", node, state), isOnItsWay(state)}
@@ -107,28 +107,28 @@ func ofMember(s api.Status, g api.Group, node string) Fault {
 		return Fault{}
 	}
 	c, n := g.Candidates[i], machine(s, node)
-	if d := g.Database; d != nil && node != d.Partner && (d.Partner != "" || server(d, node).Async) {
+	if d := g.Database; d != nil && node != d.Standby && (d.Standby != "" || server(d, node).Async) {
 		// The forecast for a further replica says only that it is not the standby.
-		unfit := whyUnfit(s, g, node)
-		if unfit == "" || n.Standby != "" {
+		ineligible := whyIneligible(s, g, node)
+		if ineligible == "" || n.OutOfService != "" {
 			return Fault{}
 		}
-		return Fault{What: node + " can't take over: " + unfit}
+		return Fault{What: node + " can't take over: " + ineligible}
 	}
 	switch why := c.HandoverObstacle; {
-	case c.Handover == api.HandoverPossible, why.Code == problem.NodeOnStandby, why.Code == problem.NotPromoted:
+	case c.Handover == api.HandoverPossible, why.Code == problem.NodeOutOfService, why.Code == problem.NotPromoted:
 		return Fault{}
 	default:
 		return Fault{why.What, c.Handover == api.HandoverDelayed || g.Verdict.Passing}
 	}
 }
 
-// whyUnfit is a member's own reason for not taking a group, or "".
-func whyUnfit(s api.Status, g api.Group, node string) string {
+// whyIneligible is a member's own reason for not taking a group, or "".
+func whyIneligible(s api.Status, g api.Group, node string) string {
 	if node == s.Node && g.Role == "fault" {
 		return g.Reason
 	}
-	return machine(s, node).Unfit[g.Name]
+	return machine(s, node).Ineligible[g.Name]
 }
 
 // Obstacle says why the cluster can't spare the node of a status, or "".
@@ -145,13 +145,13 @@ func Obstacle(s api.Status, repeats bool) string {
 			return (g.Protection == "vrrp" || g.Reads != "") && slices.Contains(g.Members, s.Node)
 		})
 	}
-	excused := (repeats || machine(s, s.Node).Standby != "") && len(Held(s, s.Node)) == 0
+	excused := (repeats || machine(s, s.Node).OutOfService != "") && len(Held(s, s.Node)) == 0
 	for _, n := range s.Nodes {
 		switch f := Health(s, n.Name); {
 		case n.Name == s.Node && excused && s.Quorum:
 		case f.What != "":
 			return f.What
-		case n.Standby != "":
+		case n.OutOfService != "":
 			return n.Name + " is out of service"
 		}
 	}
@@ -195,7 +195,7 @@ func rank(s api.Status, node string) (highest int) {
 			if node != s.Node && slices.Contains(g.Members, node) { // or two holders would wait for each other
 				highest = rankHolder
 			}
-		case d != nil && d.Partner == node:
+		case d != nil && d.Standby == node:
 			highest = max(highest, rankStandby)
 		}
 	}
@@ -221,7 +221,7 @@ func machine(s api.Status, node string) api.Machine {
 	if i := slices.IndexFunc(s.Nodes, func(n api.Machine) bool { return n.Name == node }); i >= 0 {
 		return s.Nodes[i]
 	}
-	return api.Machine{Name: node, BeatAgeMS: -1}
+	return api.Machine{Name: node, RenewalAgeMS: -1}
 }
 
 func server(d *api.Database, node string) api.DatabaseNode {

@@ -23,7 +23,7 @@ func healthy(self string) api.Status {
 			Candidates: []api.Candidate{
 				{Node: "db2", Handover: api.HandoverPossible}, {Node: "db3", HandoverObstacle: notTheStandby},
 			},
-			Database: &api.Database{Writer: "db1", Partner: "db2", Nodes: []api.DatabaseNode{
+			Database: &api.Database{Primary: "db1", Standby: "db2", Nodes: []api.DatabaseNode{
 				{Node: "db1", State: api.DatabaseRunning},
 				{Node: "db2", State: api.DatabaseStreaming},
 				{Node: "db3", State: api.DatabaseStreaming},
@@ -43,7 +43,7 @@ func TestAFaultKeepsTheLockAndStopsEveryOtherDrain(t *testing.T) {
 	}{
 		"no quorum":          {"arb", false, func(s *api.Status) { s.Quorum = false }},
 		"a silent arbiter":   {"arb", false, func(s *api.Status) { s.Nodes[arbiter].Silent = true }},
-		"never seen":         {"db3", false, func(s *api.Status) { s.Nodes[replica].BeatAgeMS = -1 }},
+		"never seen":         {"db3", false, func(s *api.Status) { s.Nodes[replica].RenewalAgeMS = -1 }},
 		"barred":             {"db2", false, func(s *api.Status) { s.Nodes[standby].Barred = true }},
 		"a starting server":  {"db3", true, func(s *api.Status) { server(s, replica).State = api.DatabaseStarting }},
 		"no report":          {"db2", true, func(s *api.Status) { server(s, standby).State = "" }},
@@ -51,11 +51,11 @@ func TestAFaultKeepsTheLockAndStopsEveryOtherDrain(t *testing.T) {
 		"a second primary":   {"db3", false, func(s *api.Status) { server(s, replica).State = api.DatabaseRunning }},
 		"a starting primary": {"db1", true, func(s *api.Status) { server(s, primary).State = api.DatabaseStarting }},
 		"a failing check": {"db3", false, func(s *api.Status) {
-			s.Nodes[replica].Unfit = map[string]string{"orders": "check disk fails"}
+			s.Nodes[replica].Ineligible = map[string]string{"orders": "check disk fails"}
 		}},
 		"a server that can't be run": {"db3", false, func(s *api.Status) {
 			server(s, replica).State = api.DatabaseUnknown
-			s.Nodes[replica].Unfit = map[string]string{"orders": "postgres can't read the server's configuration"}
+			s.Nodes[replica].Ineligible = map[string]string{"orders": "postgres can't read the server's configuration"}
 		}},
 		"a replica's problem": {"db3", false, func(s *api.Status) {
 			s.Groups[0].Database.ReplicaProblems = []api.Problem{{Node: "db3", What: "db3 has errant transactions"}}

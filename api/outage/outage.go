@@ -107,7 +107,7 @@ func (p planner) standsBy(g api.Group) bool {
 
 // isNext reports whether the node could take a group whose holder is gone, or is handing it over.
 func (p planner) isNext(g api.Group) bool {
-	return p.standsBy(g) && (g.Holder == "" || p.whyDead(g.Holder) != "" || p.machine(g.Holder).Standby != "")
+	return p.standsBy(g) && (g.Holder == "" || p.whyDead(g.Holder) != "" || p.machine(g.Holder).OutOfService != "")
 }
 
 // keeps reports whether a reload leaves a group with the node. One that is renamed is taken anew,
@@ -201,7 +201,7 @@ func (p planner) whyDead(node string) string {
 		return node + " was fenced, or confirmed dead"
 	case node == p.Node:
 		return ""
-	case n.BeatAgeMS < 0:
+	case n.RenewalAgeMS < 0:
 		return node + " has never renewed its lease"
 	case n.Silent || p.waited >= patience && !p.isHeard(node):
 		return node + " is not responding"
@@ -232,12 +232,12 @@ func (p planner) quorumAfter() (kept, unheard bool) {
 // isHeard reports whether a node has beaten since the question, as far as beats are seen at all.
 func (p planner) isHeard(node string) bool {
 	n := p.machine(node)
-	return !p.Quorum || node == p.Node || n.Failsafe || n.BeatAgeMS <= p.waited.Milliseconds()
+	return !p.Quorum || node == p.Node || n.Failsafe || n.RenewalAgeMS <= p.waited.Milliseconds()
 }
 
 func (p planner) machine(name string) api.Machine {
 	if i := slices.IndexFunc(p.Nodes, func(n api.Machine) bool { return n.Name == name }); i >= 0 {
 		return p.Nodes[i]
 	}
-	return api.Machine{Name: name, BeatAgeMS: -1}
+	return api.Machine{Name: name, RenewalAgeMS: -1}
 }

@@ -33,9 +33,9 @@ func newCluster() *cluster {
 	return &cluster{Status: s, db: &s.Groups[0], db2: &s.Nodes[1], arb: &s.Nodes[2], change: Change{Node: "db1"}}
 }
 
-func (c *cluster) database(partner string, complete bool) {
-	c.db.Database = &api.Database{Writer: "db1", Partner: partner, Nodes: []api.DatabaseNode{{Node: "db1"}, {Node: "db2", Complete: complete, Why: "it lags"}}}
-	if partner == "" {
+func (c *cluster) database(standby string, complete bool) {
+	c.db.Database = &api.Database{Primary: "db1", Standby: standby, Nodes: []api.DatabaseNode{{Node: "db1"}, {Node: "db2", Complete: complete, Why: "it lags"}}}
+	if standby == "" {
 		c.lacks = "db2 is not the synchronous standby"
 	} else if !complete {
 		c.lacks = "the database on db2 can't take over: it lags"
@@ -65,8 +65,8 @@ func (c *cluster) forecast() {
 			if !slices.Contains(g.Members, n.Name) {
 				continue
 			}
-			all.Nodes[n.Name] = verdict.Node{Failsafe: n.Failsafe, Barred: n.Barred, Standby: n.Standby, Unfit: n.Unfit}
-			m := verdict.Member{Name: n.Name, Synchronous: g.Database != nil && g.Database.Partner == n.Name}
+			all.Nodes[n.Name] = verdict.Node{Failsafe: n.Failsafe, Barred: n.Barred, OutOfService: n.OutOfService, Ineligible: n.Ineligible}
+			m := verdict.Member{Name: n.Name, Synchronous: g.Database != nil && g.Database.Standby == n.Name}
 			if n.Name == "db2" {
 				m.HandoverData.What = c.lacks
 			}
@@ -102,39 +102,39 @@ func TestPlan(t *testing.T) {
 		"all is well":           {func(C) {}, "db -> db2"},
 		"a backup leaves":       {func(c C) { c.change.Node = "db2" }, ""},
 		"the peer is dead":      {func(c C) { c.db2.Silent = true }, "db -> db2 is not responding (down)"},
-		"it never ran":          {func(c C) { c.db2.BeatAgeMS = -1 }, "db -> db2 has never renewed its lease (down)"},
+		"it never ran":          {func(c C) { c.db2.RenewalAgeMS = -1 }, "db -> db2 has never renewed its lease (down)"},
 		"it was fenced":         {func(c C) { c.db2.Fenced = true }, "db -> db2 was fenced, or confirmed dead (down)"},
-		"it is out of service":  {func(c C) { c.db2.Standby = "ann" }, "db -> db2 is out of service (set by ann) (down)"},
-		"it is unhealthy":       {func(c C) { c.db2.Unfit = sick }, "db -> db2 can't hold the group: check disk: full (down)"},
+		"it is out of service":  {func(c C) { c.db2.OutOfService = "ann" }, "db -> db2 is out of service (set by ann) (down)"},
+		"it is unhealthy":       {func(c C) { c.db2.Ineligible = sick }, "db -> db2 can't hold the group: check disk: full (down)"},
 		"it is barred":          {func(c C) { c.db2.Barred = true }, "db -> db2 has rejoined after being fenced, and needs an operator's approval to take over (down)"},
 		"it is no member":       {func(c C) { c.db.Members = []string{"db1"} }, "db -> the group has no other member (down)"},
-		"its beat is not fresh": {func(c C) { c.db2.BeatAgeMS = 300 }, "db -> db2 (unheard)"},
-		"nor does one come":     {func(c C) { c.db2.BeatAgeMS, c.waited = 21000, patience }, "db -> db2 is not responding (down)"},
+		"its beat is not fresh": {func(c C) { c.db2.RenewalAgeMS = 300 }, "db -> db2 (unheard)"},
+		"nor does one come":     {func(c C) { c.db2.RenewalAgeMS, c.waited = 21000, patience }, "db -> db2 is not responding (down)"},
 		"the peer that is asked is unhealthy": {
-			func(c C) { c.Node, c.db2.Unfit = "db2", map[string]string{"db": "link down"} },
+			func(c C) { c.Node, c.db2.Ineligible = "db2", map[string]string{"db": "link down"} },
 			"db -> db2 can't hold the group: link down (down)"},
 		"a third member has a stray": {
 			func(c C) { c.db.Verdict.Cause = api.Problem{Code: "service-stray", What: "nfs is active"} }, "db -> nfs is active (down)"},
 		"a third member is well": {
 			func(c C) { c.db2.Silent, c.db.Members = true, []string{"db1", "db2", "arb"} }, "db -> arb"},
 		"the holder is dead already": {
-			func(c C) { c.Node, c.Nodes[0].Silent, c.db2.Standby = "arb", true, "ann" }, "db -> db2 is out of service (set by ann)"},
+			func(c C) { c.Node, c.Nodes[0].Silent, c.db2.OutOfService = "arb", true, "ann" }, "db -> db2 is out of service (set by ann)"},
 
 		"the holder is still handing over": {
-			func(c C) { c.change.Node, c.Nodes[0].Standby = "db2", "ann" }, "db -> db1 is out of service (set by ann) (down)"},
+			func(c C) { c.change.Node, c.Nodes[0].OutOfService = "db2", "ann" }, "db -> db1 is out of service (set by ann) (down)"},
 		"it has released the group": {
-			func(c C) { c.change.Node, c.Nodes[0].Standby, c.db.Holder = "db2", "ann", "" }, "db -> db1 is out of service (set by ann) (down)"},
+			func(c C) { c.change.Node, c.Nodes[0].OutOfService, c.db.Holder = "db2", "ann", "" }, "db -> db1 is out of service (set by ann) (down)"},
 		"the backup of a dead holder leaves": {
 			func(c C) { c.Node, c.change.Node, c.Nodes[0].Silent = "arb", "db2", true }, "db -> db1 is not responding (down)"},
 		"the holder may have just died": {
-			func(c C) { c.Node, c.change.Node, c.Nodes[0].BeatAgeMS = "arb", "db2", 300 }, "db -> db1 (unheard)"},
+			func(c C) { c.Node, c.change.Node, c.Nodes[0].RenewalAgeMS = "arb", "db2", 300 }, "db -> db1 (unheard)"},
 		"a backup that could not take over leaves": {
-			func(c C) { c.Node, c.change.Node, c.Nodes[0].Silent, c.db2.Unfit = "arb", "db2", true, sick }, ""},
+			func(c C) { c.Node, c.change.Node, c.Nodes[0].Silent, c.db2.Ineligible = "arb", "db2", true, sick }, ""},
 		"a replica that is no partner leaves": {
 			func(c C) { c.database("", false); c.Node, c.change.Node, c.Nodes[0].Silent = "arb", "db2", true }, ""},
 		"a backup's reload waits for nobody": {
 			func(c C) {
-				c.Node, c.change.Node, c.Nodes[0].BeatAgeMS = "db2", "db2", 300
+				c.Node, c.change.Node, c.Nodes[0].RenewalAgeMS = "db2", "db2", 300
 				c.reload("db", "10.0.0.1/24", "db1", "db2")
 			}, ""},
 
@@ -153,21 +153,21 @@ func TestPlan(t *testing.T) {
 			func(c C) {
 				c.database("db2", true)
 				c.readers("db2")
-				c.Node, c.change.Node, c.Nodes[0].Unfit = "arb", "db2", map[string]string{"readers": "db2 serves the readers"}
+				c.Node, c.change.Node, c.Nodes[0].Ineligible = "arb", "db2", map[string]string{"readers": "db2 serves the readers"}
 			}, "readers -> db1"},
 		"the readers of a lone writer": {
 			func(c C) { c.database("", false); c.readers("db1") },
 			"db -> db2 is not the synchronous standby (down), readers -> db2 is not the synchronous standby (down)"},
 
-		"vrrp, and the peer is unhealthy": {func(c C) { c.db.Protection, c.db2.Unfit = "vrrp", sick }, "db -> db2 can't hold the group: check disk: full (down)"},
+		"vrrp, and the peer is unhealthy": {func(c C) { c.db.Protection, c.db2.Ineligible = "vrrp", sick }, "db -> db2 can't hold the group: check disk: full (down)"},
 		"vrrp bars nobody":                {func(c C) { c.db.Protection, c.db2.Barred = "vrrp", true }, "db -> db2"},
 		"vrrp, with adverts from an unknown address": {
-			func(c C) { c.Node, c.db.Protection, c.db.Holder, c.db2.Standby = "db2", "vrrp", "10.1.0.5", "ann" }, "db -> db2 is out of service (set by ann) (down)"},
+			func(c C) { c.Node, c.db.Protection, c.db.Holder, c.db2.OutOfService = "db2", "vrrp", "10.1.0.5", "ann" }, "db -> db2 is out of service (set by ann) (down)"},
 		"vrrp, asked on the arbiter": {
 			func(c C) { c.Node, c.db.Protection, c.db.Holder, c.db2.Silent = "arb", "vrrp", "", true }, "db -> db2 is not responding (down)"},
 
 		"the arbiter is cut":         {func(c C) { c.change = Change{Node: "arb", Off: true} }, ""},
-		"with the peer unheard":      {func(c C) { c.change, c.db2.BeatAgeMS = Change{Node: "arb", Off: true}, 300 }, "db -> db1 (unheard)"},
+		"with the peer unheard":      {func(c C) { c.change, c.db2.RenewalAgeMS = Change{Node: "arb", Off: true}, 300 }, "db -> db1 (unheard)"},
 		"with the peer dead":         {func(c C) { c.change, c.db2.Silent = Change{Node: "arb", Off: true}, true }, "db -> without arb there would be no quorum (down)"},
 		"the dead peer is cut":       {func(c C) { c.change, c.db2.Silent = Change{Node: "db2", Off: true}, true }, ""},
 		"the holder and the arbiter": {func(c C) { c.change.Off, c.arb.Silent = true, true }, "db -> without db1 there would be no quorum (down)"},
@@ -182,7 +182,7 @@ func TestPlan(t *testing.T) {
 		"it has the group no more": {func(c C) { c.reload("web", "10.0.0.9/24", "db1", "db2") }, "db -> the new configuration has no group with these VIPs (down)"},
 		"without a ledger no peer counts as dead": {
 			func(c C) {
-				c.Quorum, c.db.Protection, c.db2.BeatAgeMS = false, "vrrp", -1
+				c.Quorum, c.db.Protection, c.db2.RenewalAgeMS = false, "vrrp", -1
 				c.reload("db", "10.0.0.1/24", "db2")
 			}, "db -> db2"},
 	} {
@@ -195,7 +195,7 @@ func TestPlan(t *testing.T) {
 
 func TestANodeThatHoldsWithoutTheLedgerTakesNothing(t *testing.T) {
 	c := newCluster()
-	c.db2.Failsafe, c.db2.BeatAgeMS = true, 60_000
+	c.db2.Failsafe, c.db2.RenewalAgeMS = true, 60_000
 	c.forecast()
 	if m := Plan(*c.Status, c.change, 0)[0]; !m.Down || m.Unheard || m.Why != "db2 has no quorum" {
 		t.Errorf("%+v", m)

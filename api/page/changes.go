@@ -39,7 +39,7 @@ func changes(s api.Status, now time.Time) []change {
 	}
 	for _, n := range s.Nodes {
 		if n.Silent && s.Quorum { // without a quorum all nodes seem silent
-			age := time.Duration(n.BeatAgeMS) * time.Millisecond
+			age := time.Duration(n.RenewalAgeMS) * time.Millisecond
 			all = append(all, change{moment{now.Add(-age).UTC(), span(age), now.UTC()}, nil, n.Name + " stopped responding", 1})
 		}
 	}

@@ -15,7 +15,7 @@ func databases(s api.Status) []database {
 			continue
 		}
 		is := markOf(g.Verdict.State)
-		if is == yes && !g.Paired() {
+		if is == yes && !g.HasStandby() {
 			is = todo
 		}
 		out = append(out, database{g, is})

@@ -66,7 +66,7 @@ func (w *writer) details(v view) {
 	if v.Protected() {
 		w.section("nodes", "Nodes", func() {
 			list(w, "<table>\n<tr><th>node<th>lease renewed<th>state\n", v.Nodes, func(n api.Machine) { w.node(v.Status, n) }, "</table>\n")
-			for _, why := range v.Unfit {
+			for _, why := range v.Ineligible {
 				w.print("<p>%s</p>\n", why)
 			}
 		})
@@ -175,7 +175,7 @@ func (w *writer) target(t target) {
 		if p.OK {
 			says = "power " + p.Power
 		}
-		w.print("\n<small>%s: %s, %s</small>", p.Device, says, beat(p.CheckAgeMS))
+		w.print("\n<small>%s: %s, %s</small>", p.Device, says, renewalAge(p.CheckAgeMS))
 	}
 	w.optional("\n<small>checked by %s</small>", t.Works)
 	w.optional("\n<small>the check fails on %s</small>", t.Broken)
@@ -207,12 +207,12 @@ func (w *writer) node(s api.Status, n api.Machine) {
 	if n.Role == "arbiter" {
 		w.print(" <small>arbiter</small>")
 	}
-	w.print("<td>%s<td>%s\n", beat(n.BeatAgeMS), NodeState(s, n))
+	w.print("<td>%s<td>%s\n", renewalAge(n.RenewalAgeMS), NodeState(s, n))
 }
 
 func (w *writer) served(s api.Served) {
 	for _, n := range s.Nodes {
-		w.print("<tr><td>%s<td><b>%s</b><td>%s<td>%s\n", s.Cluster, n.Name, beat(n.BeatAgeMS), strings.Join(n.Holds, ", "))
+		w.print("<tr><td>%s<td><b>%s</b><td>%s<td>%s\n", s.Cluster, n.Name, renewalAge(n.RenewalAgeMS), strings.Join(n.Holds, ", "))
 	}
 }
 

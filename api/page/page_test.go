@@ -29,9 +29,9 @@ func orders() api.Status {
 	return api.Status{
 		Node: "db2", Cluster: "orders", Version: "1.0.0", Quorum: true, Leader: "arb",
 		Nodes: []api.Machine{
-			{Name: "db1", Role: "member", BeatAgeMS: 60, Voter: ok(true), Findings: &api.Findings{CanFence: map[string]bool{"db2": true}}, FencePathOK: ok(true), FencePaths: []api.FencePath{{Level: 1, Device: "ipmi 10.1.0.5", OK: true, Power: "on", CheckAgeMS: 31_000}}},
-			{Name: "db2", Role: "member", BeatAgeMS: 440, Voter: ok(true)},
-			{Name: "arb", Role: "arbiter", BeatAgeMS: 700, Voter: ok(true)},
+			{Name: "db1", Role: "member", RenewalAgeMS: 60, Voter: ok(true), Findings: &api.Findings{CanFence: map[string]bool{"db2": true}}, FencePathOK: ok(true), FencePaths: []api.FencePath{{Level: 1, Device: "ipmi 10.1.0.5", OK: true, Power: "on", CheckAgeMS: 31_000}}},
+			{Name: "db2", Role: "member", RenewalAgeMS: 440, Voter: ok(true)},
+			{Name: "arb", Role: "arbiter", RenewalAgeMS: 700, Voter: ok(true)},
 		},
 		Groups: []api.Group{{
 			Name: "mysql", Protection: "fence", Role: "backup", Holder: "db1", Held: true, Epoch: 7, Since: ago(50 * time.Hour), Reason: "db1 holds it and renews",
@@ -45,7 +45,7 @@ func orders() api.Status {
 func crashed() api.Status {
 	s := orders()
 	db1, g := &s.Nodes[0], &s.Groups[0]
-	db1.BeatAgeMS, db1.Silent, db1.FencePathOK, db1.Findings = 95_000, true, ok(false), nil
+	db1.RenewalAgeMS, db1.Silent, db1.FencePathOK, db1.Findings = 95_000, true, ok(false), nil
 	db1.FencePaths[0] = api.FencePath{Level: 1, Device: "ipmi 10.1.0.5", Power: "unknown", Error: "no answer" + strings.Repeat(", and none again", 20), CheckAgeMS: 9000}
 	db1.FencePaths[0].Code, db1.FencePaths[0].Why = problem.FenceNoAnswer, "no answer"
 	g.Held, g.Holder, g.Suspect, g.Epoch, g.Since, g.Previous, g.Evidence, g.Role = false, "db2", "db1", 8, ago(92*time.Second), "db1", "", "claiming"
@@ -88,7 +88,7 @@ func completed(s api.Status, own ...api.Problem) api.Status {
 func failedOver() api.Status {
 	s := orders()
 	db1, g := &s.Nodes[0], &s.Groups[0]
-	db1.BeatAgeMS, db1.Silent, db1.Fenced, db1.Findings = 25_000, true, true, nil
+	db1.RenewalAgeMS, db1.Silent, db1.Fenced, db1.Findings = 25_000, true, true, nil
 	db1.Watchdog = &api.Watchdog{Armed: true, Evidence: true, TimeoutMS: 2000}
 	g.Holder, g.Previous, g.Role, g.Since = "db2", "db1", "holder", ago(20*time.Second)
 	g.Verdict = alone("db2", problem.NewNodeFenced("db1", ""))
@@ -110,7 +110,7 @@ func states() map[string]api.Status {
 
 	cutOff := crashed()
 	cutOff.Quorum, cutOff.Leader, cutOff.Warnings = false, "", []string{"the ledger has no leader: a majority of arb, db1, db2 must be up and reach each other"}
-	cutOff.Nodes[2].Silent, cutOff.Nodes[2].BeatAgeMS = true, 12_000
+	cutOff.Nodes[2].Silent, cutOff.Nodes[2].RenewalAgeMS = true, 12_000
 	cutOff.Groups[0].Verdict = api.Verdict{State: api.StateUnknown, Cause: api.Problem{Code: problem.NoQuorum, Node: "db2", What: "db2 has no quorum", Remedy: "start the others"}}
 	cutOff = completed(cutOff, api.Problem{Code: problem.NoQuorum, What: cutOff.Warnings[0]})
 
@@ -124,7 +124,7 @@ func states() map[string]api.Status {
 	day.Groups[0].Verdict = alone("db1", maintenance)
 	day.Nodes[0].Watchdog = &api.Watchdog{Armed: true, Evidence: true, TimeoutMS: 2000}
 	day.Groups[0].Role, day.Groups[0].Reason = "fault", "check disk: full"
-	day.Groups[0].Database = &api.Database{Writer: "db2"}
+	day.Groups[0].Database = &api.Database{Primary: "db2"}
 	day.Groups[0].Checks = append(day.Groups[0].Checks, api.Check{Name: "disk", State: "bad", Reason: "full"})
 	day.Groups = append(day.Groups, api.Group{Name: "mail", Protection: "lease", Role: "claiming", Holder: "db2", Epoch: 3, Since: ago(4 * time.Second), Reason: "promoting", Previous: "db1", Evidence: "expired", Checks: day.Groups[0].Checks[:1]})
 	day.Groups[1].Verdict = underWay("mail", "db2", "db2 has claimed it, and does not have it up")
@@ -141,13 +141,13 @@ func states() map[string]api.Status {
 	}
 
 	voter := api.Status{ // hears no adverts
-		Node: "arb", Cluster: "proxies", Nodes: []api.Machine{{Name: "lb1", Role: "member", BeatAgeMS: -1}, {Name: "arb", Role: "arbiter", BeatAgeMS: -1}},
+		Node: "arb", Cluster: "proxies", Nodes: []api.Machine{{Name: "lb1", Role: "member", RenewalAgeMS: -1}, {Name: "arb", Role: "arbiter", RenewalAgeMS: -1}},
 		Groups: []api.Group{{Name: "web", Protection: "vrrp", Role: "arbiter", Reason: "this node only votes"}},
 	}
 	voter.Groups[0].Verdict = api.Verdict{State: api.StateUnknown, Passing: true, Cause: api.Problem{Code: problem.VRRPUnknown, What: "arb receives no adverts of it; ask a member"}}
 	arbiters := api.Status{
-		Node: "arb1", Cluster: "arbiters", Quorum: true, Leader: "arb2", Nodes: []api.Machine{{Name: "arb1", Role: "arbiter", BeatAgeMS: 10, Voter: ok(true)}, {Name: "arb2", Role: "arbiter", BeatAgeMS: 20, Voter: ok(true)}},
-		Served: []api.Served{{Cluster: "shop", Nodes: []api.ServedNode{{Name: "s1", BeatAgeMS: 400, Holds: []string{"web", "db"}}, {Name: "s2", BeatAgeMS: -1}}}},
+		Node: "arb1", Cluster: "arbiters", Quorum: true, Leader: "arb2", Nodes: []api.Machine{{Name: "arb1", Role: "arbiter", RenewalAgeMS: 10, Voter: ok(true)}, {Name: "arb2", Role: "arbiter", RenewalAgeMS: 20, Voter: ok(true)}},
+		Served: []api.Served{{Cluster: "shop", Nodes: []api.ServedNode{{Name: "s1", RenewalAgeMS: 400, Holds: []string{"web", "db"}}, {Name: "s2", RenewalAgeMS: -1}}}},
 	}
 	whole := orders() // as the arbiter sees it, by what the members have published
 	whole.Node = "arb"
@@ -156,13 +156,13 @@ func states() map[string]api.Status {
 			Problems: problem.FromTexts("cluster.insecure is on", "mail can't be sent")}}
 	whole.Nodes[1].Findings = &api.Findings{CanFence: map[string]bool{"db1": true},
 		Problems: problem.FromTexts("mail can't be sent"), MoreWarnings: 2}
-	whole.Nodes[1].Unfit = map[string]string{"mysql": "check disk: full"}
+	whole.Nodes[1].Ineligible = map[string]string{"mysql": "check disk: full"}
 	whole.History = []api.Change{
 		{At: ago(50 * time.Hour), Groups: []string{"mysql"}, Count: 1, Epoch: 7, From: "db2", To: "db1", Why: "switchover to db1", DownMS: 12},
 		{At: ago(99 * time.Hour), Groups: []string{"a", "b"}, Count: 900, From: "db1", To: "db2", Why: "db1 stopped responding", DownMS: 4200},
 	}
 	whole.Groups[0].Verdict = alone("db1", api.Problem{
-		Code: problem.NodeUnfit, Group: "mysql", Node: "db2", What: "db2 can't hold it: check disk: full", Remedy: "mend that; for details", Command: "solevip status mysql", RunOn: "db2",
+		Code: problem.NodeIneligible, Group: "mysql", Node: "db2", What: "db2 can't hold it: check disk: full", Remedy: "mend that; for details", Command: "solevip status mysql", RunOn: "db2",
 	})
 	services := orders()
 	services.Groups[0].Services = []api.Service{
@@ -214,7 +214,7 @@ func TestWhatOthersSayIsText(t *testing.T) {
 		g := &s.Groups[0]
 		g.Name, g.Holder, g.Suspect, g.Previous, g.Evidence, g.Reason, g.Blocked = words, words, words, words, words, words, words
 		g.Verdict = down(api.Problem{Code: problem.Other, What: words, Remedy: words, Command: words, RunOn: words})
-		g.Database = &api.Database{Writer: words, Partner: words}
+		g.Database = &api.Database{Primary: words, Standby: words}
 		g.Services = []api.Service{{Kind: words, Name: words, Members: []api.ServiceMember{
 			{Node: words, State: api.ServiceState(words), Reason: words, LastError: words + ".", Note: words, Pending: words},
 		}}}
@@ -249,7 +249,7 @@ func TestNothingNeedsAHumanOnlyWhereAllIsGreen(t *testing.T) {
 		"the ledger has no spare vote": func(s *api.Status) { s.Nodes[2].Voter = ok(false) },
 		"maintenance is on":            func(s *api.Status) { s.Maintenance = &api.Maintenance{} },
 		"a check is bad":               func(s *api.Status) { s.Groups[0].Checks[0].State = "bad" },
-		"a database has no partner":    func(s *api.Status) { s.Groups[0].Database = &api.Database{Writer: "db1"} },
+		"a database has no partner":    func(s *api.Status) { s.Groups[0].Database = &api.Database{Primary: "db1"} },
 		"a real server is down": func(s *api.Status) {
 			s.VirtualServers = []api.VirtualServer{{Quorum: true, RealServers: []api.RealServer{{State: api.ServerDown}}}}
 		},

@@ -41,20 +41,20 @@ func checkedBy(s api.Status, node string, result bool) []string {
 	return out
 }
 
-// unfit says which groups the nodes can't take. That is no task while another member can: with some
+// ineligible says which groups the nodes can't take. That is no task while another member can: with some
 // health checks it is the normal state of a backup.
-func unfit(s api.Status) []string {
+func ineligible(s api.Status) []string {
 	var out []string
 	for _, n := range s.Nodes {
 		groups := map[string][]string{} // by reason
 		for _, g := range s.Groups {
-			why := n.Unfit[g.Name]
+			why := n.Ineligible[g.Name]
 			if n.Name == s.Node && g.Role == "fault" && !g.IsLeaving() {
 				why = g.Reason
 			}
 			cause := g.Verdict.Cause
-			shown := cause.Node == n.Name && !g.Verdict.Passing && cause.Code == problem.NodeUnfit
-			if why != "" && n.Standby == "" && n.Managers[g.Name] == "" && !shown && !g.CanTakeOver(n.Name) {
+			shown := cause.Node == n.Name && !g.Verdict.Passing && cause.Code == problem.NodeIneligible
+			if why != "" && n.OutOfService == "" && n.Managers[g.Name] == "" && !shown && !g.CanTakeOver(n.Name) {
 				groups[why] = append(groups[why], g.Name)
 			}
 		}

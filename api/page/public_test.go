@@ -15,7 +15,7 @@ func TestWithoutTextHidesWhatProgramsPrinted(t *testing.T) {
 	failed := api.Problem{Code: problem.Other, Node: "db1", What: output, Remedy: output, Command: output}
 	s := crashed()
 	s.Problems, s.Warnings = []api.Problem{failed}, []string{output}
-	s.Nodes[0].Unfit = map[string]string{"orders": output}
+	s.Nodes[0].Ineligible = map[string]string{"orders": output}
 	cause := problem.NewFenceCause(1, "script /etc/pdu", problem.FenceProgramFailed, output)
 	s.Fences = []api.Fence{{Target: "db1", Detail: output, Reason: output, Causes: problem.ListFenceCauses(cause)}}
 	s.History = []api.Change{{Groups: []string{"orders"}, Why: output, Failure: output}}
@@ -40,7 +40,7 @@ func TestWithoutTextHidesWhatProgramsPrinted(t *testing.T) {
 		t.Fatal(err)
 	}
 	if seen := got.Groups[0]; seen.Name != g.Name || seen.Holder != g.Holder || seen.Verdict.State != api.StateDown ||
-		got.Problems[0].Code != failed.Code || got.Problems[0].Node != "db1" || got.Nodes[0].Unfit["orders"] == "" {
+		got.Problems[0].Code != failed.Code || got.Problems[0].Node != "db1" || got.Nodes[0].Ineligible["orders"] == "" {
 		t.Errorf("a monitoring script can't use this status: %+v", got)
 	}
 	if seen := got.Fences[0].Causes.First(); seen.Code != cause.Code || seen.Device != cause.Device {

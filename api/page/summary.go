@@ -16,13 +16,13 @@ type Summary struct {
 	// the members can be fenced.
 	Human, Quorum, Fencing Headline
 	// Headlines are the worst of the Verdicts, Quorum, Fencing and Human.
-	Headlines []Headline
-	Todo      []Task   // the worst first
-	Tasks     []string // the same, each on one line; it ends with the command to type, if there is one
-	Unfit     []string // which nodes can't take which groups, and why
-	Failbacks []string // which groups are not on their preferred members, and when they move there
-	Drain     []string // who has the drain lock, if any node does
-	Changes   []string // the newest first, each with its age
+	Headlines  []Headline
+	Todo       []Task   // the worst first
+	Tasks      []string // the same, each on one line; it ends with the command to type, if there is one
+	Ineligible []string // which nodes can't take which groups, and why
+	Failbacks  []string // which groups are not on their preferred members, and when they move there
+	Drain      []string // who has the drain lock, if any node does
+	Changes    []string // the newest first, each with its age
 }
 
 // Headline is one answer.
@@ -36,7 +36,7 @@ func (a answer) headline() Headline { return Headline{a.Class, a.Sign, a.Text} }
 // Summarize returns what the page says of a status.
 func Summarize(s api.Status, now time.Time) Summary {
 	v := newView(s, now)
-	out := Summary{Human: v.Human.headline(), Quorum: v.Quorum.headline(), Fencing: v.Fencing.headline(), Todo: v.Tasks, Unfit: v.Unfit, Failbacks: v.Failbacks}
+	out := Summary{Human: v.Human.headline(), Quorum: v.Quorum.headline(), Fencing: v.Fencing.headline(), Todo: v.Tasks, Ineligible: v.Ineligible, Failbacks: v.Failbacks}
 	out.Drain = v.drain()
 	for _, l := range v.Lines {
 		out.Verdicts = append(out.Verdicts, l.headline())

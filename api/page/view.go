@@ -37,15 +37,15 @@ type view struct {
 	Now    time.Time
 	Silent string // why the daemon said nothing: then neither does the page
 
-	Lines   []line
-	Human   answer
-	Tasks   []Task
-	Quorum  answer
-	Fencing answer
-	Targets []target
-	Changes []change
-	Checks  []check
-	Unfit   []string
+	Lines      []line
+	Human      answer
+	Tasks      []Task
+	Quorum     answer
+	Fencing    answer
+	Targets    []target
+	Changes    []change
+	Checks     []check
+	Ineligible []string
 
 	Databases []database
 	Failbacks []string
@@ -54,7 +54,7 @@ type view struct {
 func newView(s api.Status, now time.Time) view {
 	v := view{
 		Status: s, Now: now, Lines: lines(s, now), Tasks: tasksOf(s), Quorum: quorum(s),
-		Changes: changes(s, now), Checks: checks(s), Unfit: unfit(s), Databases: databases(s), Failbacks: failbacks(s, now),
+		Changes: changes(s, now), Checks: checks(s), Ineligible: ineligible(s), Databases: databases(s), Failbacks: failbacks(s, now),
 	}
 	v.Fencing, v.Targets = fencing(s)
 	v.Human = v.human()

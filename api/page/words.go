@@ -78,8 +78,8 @@ func span(d time.Duration) string {
 	return fmt.Sprintf("%d days", d/(24*time.Hour))
 }
 
-// beat is how long ago a node's beat was seen.
-func beat(ms int64) string {
+// renewalAge is how long ago a node's beat was seen.
+func renewalAge(ms int64) string {
 	switch d := time.Duration(ms) * time.Millisecond; {
 	case ms < 0:
 		return "never"

@@ -10,7 +10,7 @@ import (
 )
 
 func TestAcceptLossIsNamedLastAndOnlyWithoutAnotherCopy(t *testing.T) {
-	gone := api.Problem{Code: problem.DatabaseWriterGone, Group: "a", What: "db1 is gone", Remedy: "db accept-loss"}
+	gone := api.Problem{Code: problem.DatabasePrimaryGone, Group: "a", What: "db1 is gone", Remedy: "db accept-loss"}
 	for name, row := range map[string]struct {
 		change func(*api.Group)
 		named  bool
@@ -26,7 +26,7 @@ func TestAcceptLossIsNamedLastAndOnlyWithoutAnotherCopy(t *testing.T) {
 		s := cluster()
 		judge(&s, 0, api.StateDown, promoteFails("a", "db1", "the server exited"))
 		s.Groups[0].Database = &api.Database{
-			Writer: "db1", Nodes: []api.DatabaseNode{{Node: "db1", State: api.DatabaseDown}, {Node: "db2", Up: true}},
+			Primary: "db1", Nodes: []api.DatabaseNode{{Node: "db1", State: api.DatabaseDown}, {Node: "db2", Up: true}},
 		}
 		row.change(&s.Groups[0])
 		all := Complete(s)

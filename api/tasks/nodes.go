@@ -12,7 +12,7 @@ import (
 )
 
 // Running reports whether a node beats, so that what it has published is current.
-func Running(n api.Machine) bool { return n.BeatAgeMS >= 0 && !n.Silent && !n.Fenced && !n.Failsafe }
+func Running(n api.Machine) bool { return n.RenewalAgeMS >= 0 && !n.Silent && !n.Fenced && !n.Failsafe }
 
 // published are the problems that other nodes found.
 func published(s api.Status) []api.Problem {
@@ -41,7 +41,7 @@ func published(s api.Status) []api.Problem {
 }
 
 func hasPrimary(s api.Status, group string) bool {
-	return slices.ContainsFunc(s.Groups, func(g api.Group) bool { return g.Name == group && g.Database != nil && g.Database.Writer != "" })
+	return slices.ContainsFunc(s.Groups, func(g api.Group) bool { return g.Name == group && g.Database != nil && g.Database.Primary != "" })
 }
 
 // fencePaths are the problems of members whose last check of another's fence devices failed.
@@ -67,7 +67,7 @@ func fencePaths(s api.Status) []api.Problem {
 func mustFence(s api.Status, node string) bool {
 	return slices.ContainsFunc(s.Groups, func(g api.Group) bool {
 		d := cmp.Or(g.Database, &api.Database{})
-		passive := node != d.Writer && node != d.Partner && slices.ContainsFunc(d.Nodes, func(n api.DatabaseNode) bool { return n.Node == node && n.Async })
+		passive := node != d.Primary && node != d.Standby && slices.ContainsFunc(d.Nodes, func(n api.DatabaseNode) bool { return n.Node == node && n.Async })
 		return g.Protection == "fence" && g.Reads == "" && !passive && (g.Members == nil || slices.Contains(g.Members, node))
 	})
 }

@@ -40,7 +40,7 @@ func Complete(s api.Status) []api.Problem {
 	}
 	explained := partnerless(s)
 	all := slices.DeleteFunc(problem.WithoutSuperseded(l.problems()), func(p api.Problem) bool {
-		return p.Code == problem.NoPartner && explained[p.Group]
+		return p.Code == problem.NoStandby && explained[p.Group]
 	})
 	slices.SortStableFunc(all, func(a, b api.Problem) int { return cmp.Compare(causes.severity(a), causes.severity(b)) })
 	for _, g := range s.Groups { // after all advice that loses nothing
@@ -57,7 +57,7 @@ func partnerless(s api.Status) map[string]bool {
 	out := map[string]bool{}
 	for _, g := range s.Groups {
 		switch code := g.Verdict.Cause.Code; {
-		case g.Verdict.Passing || code == problem.NoPartner:
+		case g.Verdict.Passing || code == problem.NoStandby:
 		case code.OfDatabase() || code == problem.NodeSilent || code == problem.NodeFenced:
 			out[g.Name] = true
 		}

@@ -46,7 +46,7 @@ func TestComplete(t *testing.T) {
 	}{
 		"all is well": {func(*api.Status) {}, nil},
 		"a report from before db init is no task": {func(s *api.Status) {
-			s.Groups[0].Database = &api.Database{Writer: "db2"}
+			s.Groups[0].Database = &api.Database{Primary: "db2"}
 			s.Nodes[0].Findings = &api.Findings{Problems: []api.Problem{{Code: problem.NotSetUp, Group: "a", What: "not set up"}}}
 		}, nil},
 		"a silent node is one task for all groups": {func(s *api.Status) {
@@ -79,9 +79,9 @@ func TestComplete(t *testing.T) {
 			judge(s, 0, api.StateDown, api.Problem{Code: problem.NotProvedOff, Node: "db1", What: "db1 is not confirmed powered off", Remedy: "confirm it"})
 		}, []string{`not-proved-off [] by "": db1 is not confirmed powered off`}},
 		"a writer that is alone is no task beside the reason for that": {func(s *api.Status) {
-			s.Problems = []api.Problem{{Code: problem.NoPartner, Group: "a", Node: "db2", What: "a is alone"}, {Code: problem.NoPartner, Group: "b", Node: "db2", What: "b is alone"}}
+			s.Problems = []api.Problem{{Code: problem.NoStandby, Group: "a", Node: "db2", What: "a is alone"}, {Code: problem.NoStandby, Group: "b", Node: "db2", What: "b is alone"}}
 			judge(s, 0, api.StateNoFailover, api.Problem{Code: problem.ServerStopped, Group: "a", Node: "db1", What: "stopped", Remedy: "start it"})
-			judge(s, 1, api.StateNoFailover, api.Problem{Code: problem.NodeOnStandby, Node: "db1", What: "on standby", Remedy: "end that"})
+			judge(s, 1, api.StateNoFailover, api.Problem{Code: problem.NodeOutOfService, Node: "db1", What: "on standby", Remedy: "end that"})
 		}, []string{`database-server-stopped [a] by "": stopped`, `node-on-standby [] by "": on standby`, `database-no-partner [b] by "": b is alone`}},
 		"a server that hangs on its full disk is one task": {func(s *api.Status) {
 			s.Problems = []api.Problem{
@@ -163,7 +163,7 @@ func TestAPassiveMemberNeedsNoFencePath(t *testing.T) {
 	for standby, want := range map[string]int{"db2": 1, "db3": 0} {
 		s := cluster()
 		s.Nodes[0].FencePathOK = new(bool)
-		s.Groups[0].Database = &api.Database{Writer: "db1", Partner: standby, Nodes: []api.DatabaseNode{{Node: "db2", Async: true}}}
+		s.Groups[0].Database = &api.Database{Primary: "db1", Standby: standby, Nodes: []api.DatabaseNode{{Node: "db2", Async: true}}}
 		s.Groups[1].Reads, s.Groups[2].Members = "a", []string{"db1", "db3"}
 		if got := fencePaths(s); len(got) != want {
 			t.Errorf("with the standby %s: %v", standby, got)

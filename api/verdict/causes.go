@@ -36,7 +36,7 @@ func contested(p problem.Problem) Cause {
 
 // MayNotOpen is the cause for a member that the ledger would refuse a group's database.
 func MayNotOpen(group, node string, refusal error) Cause {
-	p := problem.Of(refusal, problem.NoPartner)
+	p := problem.Of(refusal, problem.NoStandby)
 	p.Group, p.Node = group, node
 	if p.Advice() == "" {
 		p = p.WithServerStates(group)
@@ -81,9 +81,9 @@ func onlyMember(g *Group) Cause {
 	}}
 }
 
-func unfitFor(group, why string, nodes ...string) problem.Problem {
+func ineligibleFor(group, why string, nodes ...string) problem.Problem {
 	return problem.Problem{
-		Code: problem.NodeUnfit, Group: group, Node: nodes[0],
+		Code: problem.NodeIneligible, Group: group, Node: nodes[0],
 		What:   printable.List(nodes) + " can't hold the group: " + why,
 		Remedy: "to see the state and the health checks of " + nodes[0], Command: problem.Solevip("status", group), RunOn: nodes[0],
 	}
@@ -103,7 +103,7 @@ func unreleased(g *Group) Cause {
 	if !g.FormerBoot {
 		return underWay(g, node, node+" has not released the "+g.endpoint()+" yet")
 	}
-	if g.AwaitsHeir {
+	if g.AwaitsSuccessor {
 		return underWay(g, node, node+" has rebooted, and waits for its previous lease to expire")
 	}
 	return Cause{Problem: problem.NewBootNotProvedOff(node)}

@@ -36,15 +36,15 @@ const (
 
 // Node is what the ledger has of a node. Only the first four fields count unless it is alive.
 type Node struct {
-	Presence  Presence
-	Failsafe  bool   // it does not beat, but renews by promises
-	FencedFor string // the reason of its last fence, if one is known
-	PoweredOn bool   // since that fence
-	PowerOwed bool   // solevip is going to switch it on
-	Barred    bool
-	Standby   string            // who took it out of service, and why
-	Unfit     map[string]string // why it can't hold a group, by group
-	// Managers has the groups of Unfit that it could hold once another program, such as Patroni,
+	Presence     Presence
+	Failsafe     bool   // it does not beat, but renews by promises
+	FencedFor    string // the reason of its last fence, if one is known
+	PoweredOn    bool   // since that fence
+	PowerOwed    bool   // solevip is going to switch it on
+	Barred       bool
+	OutOfService string            // who took it out of service, and why
+	Ineligible   map[string]string // why it can't hold a group, by group
+	// Managers has the groups of Ineligible that it could hold once another program, such as Patroni,
 	// has promoted its healthy replica. The values name that program.
 	Managers map[string]string
 	// CanFence is its last check of each other member's fence devices. One that it has not checked is missing.
@@ -75,7 +75,7 @@ type Group struct {
 	Held                  bool            // the holder has the addresses up
 	Fencer                string          // who is fencing the suspect
 	FormerBoot            bool            // the suspect's node has booted since
-	AwaitsHeir            bool            // and another member frees the group when that lease is over
+	AwaitsSuccessor       bool            // and another member frees the group when that lease is over
 	Blocked               problem.Problem // why the suspect can't be proved harmless
 	// Broken is why clients get no service, though the addresses may be up: the database takes no
 	// writes, say.
@@ -100,15 +100,15 @@ type Services struct {
 
 // Member is a node that the file lets hold a group.
 type Member struct {
-	Name      string
-	OtherFile bool            // it is not a member of the group in its own configuration
-	NoHeir    problem.Problem // the holder asks it for no promise, so it may not take over
-	Data      Cause           // why its copy of the data may not be opened
-	Doubt     Cause           // why a take-over would not serve all clients; the verdict's own causes come first
-	Unready   problem.Problem // its own report that a takeover would fail; see [problem.BarsTakeover]
-	Service   Cause           // why one of its items makes it unfit
-	Failure   problem.Failure // of its last attempt to hold the group
-	Contest   problem.Problem // its report that another machine has an address of the group
+	Name        string
+	OtherFile   bool            // it is not a member of the group in its own configuration
+	NoSuccessor problem.Problem // the holder asks it for no promise, so it may not take over
+	Data        Cause           // why its copy of the data may not be opened
+	Doubt       Cause           // why a take-over would not serve all clients; the verdict's own causes come first
+	Unready     problem.Problem // its own report that a takeover would fail; see [problem.BarsTakeover]
+	Service     Cause           // why one of its items makes it unfit
+	Failure     problem.Failure // of its last attempt to hold the group
+	Contest     problem.Problem // its report that another machine has an address of the group
 	// FitOnceAlone says that it is unfit only while the holder lives, as a writer is for its readers' addresses.
 	FitOnceAlone bool
 	// Asynchronous says that another member is the synchronous standby.

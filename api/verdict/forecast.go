@@ -43,9 +43,9 @@ func Candidates(all []Forecast) []api.Candidate {
 	return out
 }
 
-// Ineligible returns why a running node would not ask for a group, or zero. It is the part of the
+// IneligibleFor returns why a running node would not ask for a group, or zero. It is the part of the
 // forecast that is certain, so a holder may rely on it to decide whether it gives the group up.
-func (n Node) Ineligible(name, group string) problem.Problem {
+func (n Node) IneligibleFor(name, group string) problem.Problem {
 	n.Presence = IsAlive
 	return n.againstHolding(&Group{Name: group}, Member{Name: name}).Problem
 }

@@ -21,13 +21,13 @@ func TestForecast(t *testing.T) {
 		"a planned move needs no fence":   {[]change{noPath}, problem.FencePathBroken, api.HandoverPossible, false},
 		"or a spare vote":                 {[]change{is("arb", IsSilent)}, problem.NoSpareVote, api.HandoverPossible, false},
 		"a failed start only warns":       {[]change{hookFails(1)}, problem.PromoteFailed, api.HandoverDoubtful, false},
-		"unless the member still pauses":  {[]change{hookFails(1), rests, unfit("db2", "no")}, problem.PromoteFailed, api.HandoverImpossible, true},
+		"unless the member still pauses":  {[]change{hookFails(1), rests, ineligible("db2", "no")}, problem.PromoteFailed, api.HandoverImpossible, true},
 		"another configuration warns":     {[]change{func(w *world) { w.Members[1].OtherFile = true }}, problem.OtherFile, api.HandoverDoubtful, false},
-		"a failed check refuses":          {[]change{unfit("db2", "no")}, problem.NodeUnfit, api.HandoverImpossible, true},
+		"a failed check refuses":          {[]change{ineligible("db2", "no")}, problem.NodeIneligible, api.HandoverImpossible, true},
 		"a dead member":                   {[]change{is("db2", IsSilent)}, problem.NodeSilent, api.HandoverImpossible, true},
 		"a sealed ledger":                 {[]change{sealed}, problem.LedgerSealed, api.HandoverImpossible, false},
 		"the primary waits for a standby": {[]change{lags}, "", api.HandoverDelayed, true},
-		"the primary takes the readers":   {[]change{readers, unfit("db2", "db1 has them")}, "", api.HandoverPossible, true},
+		"the primary takes the readers":   {[]change{readers, ineligible("db2", "db1 has them")}, "", api.HandoverPossible, true},
 	} {
 		w := sound()
 		for _, change := range row.changes {

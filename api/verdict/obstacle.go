@@ -26,15 +26,15 @@ const (
 type obstacle struct {
 	Cause
 	stage stage
-	// Members with the same reason to be unfit, or with the same failure, are named together.
-	unfit   string
-	failure problem.Failure
+	// Members with the same reason to be ineligible, or with the same failure, are named together.
+	ineligible string
+	failure    problem.Failure
 }
 
 // againstHolding is why a member could not hold a group that was free. Every forecast is built on
 // this one list of conditions.
 func (n Node) againstHolding(g *Group, m Member) obstacle {
-	switch unfit := n.Unfit[g.Name]; {
+	switch ineligible := n.Ineligible[g.Name]; {
 	case m.Passive:
 		return obstacle{stage: stageReplica, Cause: m.HandoverData}
 	case n.Presence == IsFenced:
@@ -45,16 +45,16 @@ func (n Node) againstHolding(g *Group, m Member) obstacle {
 		return obstacle{stage: stagePresence, Cause: Cause{Problem: problem.NewNodeSilent(m.Name)}}
 	case n.Presence == IsAwaited:
 		return obstacle{stage: stagePresence, Cause: awaited(m.Name)}
-	case n.Standby != "" && m.Asynchronous: // putting it back in service would not be enough
-		return obstacle{stage: stageReplica, Cause: Cause{Problem: problem.NewNodeOnStandby(m.Name, n.Standby)}}
-	case n.Standby != "":
-		return obstacle{stage: stageOperator, Cause: Cause{Problem: problem.NewNodeOnStandby(m.Name, n.Standby)}}
+	case n.OutOfService != "" && m.Asynchronous: // putting it back in service would not be enough
+		return obstacle{stage: stageReplica, Cause: Cause{Problem: problem.NewNodeOnStandby(m.Name, n.OutOfService)}}
+	case n.OutOfService != "":
+		return obstacle{stage: stageOperator, Cause: Cause{Problem: problem.NewNodeOnStandby(m.Name, n.OutOfService)}}
 	case n.Barred && !g.VRRP:
 		return obstacle{stage: stageOperator, Cause: Cause{Problem: problem.NewNodeBarred(m.Name)}}
 	case m.OtherFile:
 		return obstacle{stage: stageOperator, Cause: otherFile(m.Name)}
-	case !m.NoHeir.IsZero():
-		return obstacle{stage: stageOperator, Cause: Cause{Problem: m.NoHeir}}
+	case !m.NoSuccessor.IsZero():
+		return obstacle{stage: stageOperator, Cause: Cause{Problem: m.NoSuccessor}}
 	case m.Asynchronous:
 		return obstacle{stage: stageReplica, Cause: Asynchronous(g.Name, m.Name, "")}
 	case !m.Data.IsZero():
@@ -65,8 +65,8 @@ func (n Node) againstHolding(g *Group, m Member) obstacle {
 		return failed(g, m)
 	case n.Managers[g.Name] != "" && !m.FitOnceAlone:
 		return obstacle{stage: stageFitness, Cause: notPromoted(g.Name, m.Name, n.Managers[g.Name])}
-	case unfit != "" && !m.FitOnceAlone:
-		return obstacle{stage: stageFitness, unfit: unfit, Cause: Cause{Problem: unfitFor(g.Name, unfit, m.Name)}}
+	case ineligible != "" && !m.FitOnceAlone:
+		return obstacle{stage: stageFitness, ineligible: ineligible, Cause: Cause{Problem: ineligibleFor(g.Name, ineligible, m.Name)}}
 	case !m.Failure.IsZero():
 		return failed(g, m)
 	}
@@ -173,13 +173,13 @@ func together(all []obstacle) Cause {
 func (o obstacle) amongAlike(all []obstacle) string {
 	var nodes []string
 	for _, other := range all {
-		if other.unfit == o.unfit && other.failure == o.failure {
+		if other.ineligible == o.ineligible && other.failure == o.failure {
 			nodes = append(nodes, other.Node)
 		}
 	}
 	switch {
-	case o.unfit != "":
-		return unfitFor(o.Group, o.unfit, nodes...).What
+	case o.ineligible != "":
+		return ineligibleFor(o.Group, o.ineligible, nodes...).What
 	case !o.failure.IsZero():
 		return o.failure.On(o.Group, nodes...).What
 	}

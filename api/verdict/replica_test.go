@@ -9,7 +9,7 @@ import (
 
 func TestAReplicaOfPatroniTakesOverOnlyByAFailover(t *testing.T) {
 	replica := func(n *Node) {
-		n.Unfit, n.Managers = map[string]string{"orders": "replica"}, map[string]string{"orders": "Patroni"}
+		n.Ineligible, n.Managers = map[string]string{"orders": "replica"}, map[string]string{"orders": "Patroni"}
 	}
 	for _, row := range []struct {
 		name   string

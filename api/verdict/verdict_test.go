@@ -37,8 +37,8 @@ func node(name string, edit func(*Node)) change {
 
 func is(name string, p Presence) change { return node(name, func(n *Node) { n.Presence = p }) }
 
-func unfit(name, why string) change {
-	return node(name, func(n *Node) { n.Unfit = map[string]string{"orders": why} })
+func ineligible(name, why string) change {
+	return node(name, func(n *Node) { n.Ineligible = map[string]string{"orders": why} })
 }
 
 func hookFails(member int) change {
@@ -91,7 +91,7 @@ func third(w *world) {
 }
 
 var (
-	behind   = Cause{Problem: problem.Problem{Code: problem.NoPartner, What: "db2's server is 40 s behind", Remedy: "look"}}
+	behind   = Cause{Problem: problem.Problem{Code: problem.NoStandby, What: "db2's server is 40 s behind", Remedy: "look"}}
 	dead     = Cause{Problem: problem.Problem{Code: problem.ServerDown, What: "db1's server is down", Remedy: "start it"}}
 	settling = Cause{Problem: problem.Problem{Code: problem.DatabaseSettling, What: "no proof yet"}, Passing: true}
 )
@@ -113,17 +113,17 @@ var verdicts = []struct {
 	{[]change{leased, noPath, maintenance}, "", ready},
 	{[]change{noPath, func(w *world) { w.Watched = true }}, "", ready},
 	{[]change{third, noPath}, "", "✓ orders is up on db1; db3 can take over"},
-	{[]change{unfit("db2", "db1 serves the readers"), func(w *world) { w.Members[1].FitOnceAlone = true }}, "", ready},
+	{[]change{ineligible("db2", "db1 serves the readers"), func(w *world) { w.Members[1].FitOnceAlone = true }}, "", ready},
 
 	{[]change{is("db2", IsSilent)}, problem.NodeSilent, noFailover + "db2 is not responding"},
 	{[]change{node("db2", func(n *Node) { n.Presence, n.FencedFor = IsFenced, "its demote hook failed" })}, problem.NodeFenced, noFailover + "db2 was fenced or confirmed dead, and has not rejoined (its demote hook failed)"},
 	{[]change{is("db2", IsAwaited)}, problem.NotHeardYet, noFailover + "solevip has just started, and is waiting for the first report from db2"},
-	{[]change{node("db2", func(n *Node) { n.Standby = "ann: patches" })}, problem.NodeOnStandby, noFailover + "db2 is out of service (set by ann: patches)"},
+	{[]change{node("db2", func(n *Node) { n.OutOfService = "ann: patches" })}, problem.NodeOutOfService, noFailover + "db2 is out of service (set by ann: patches)"},
 	{[]change{node("db2", func(n *Node) { n.Barred = true })}, problem.NodeBarred, noFailover + "db2 has rejoined after being fenced, and needs an operator's approval to take over"},
 	{[]change{func(w *world) { w.Members[1].OtherFile = true }}, problem.OtherFile, noFailover + "db2 is not a member of the group in its own configuration"},
-	{[]change{func(w *world) { w.Members[1].Data = behind }}, problem.NoPartner, noFailover + behind.What},
-	{[]change{func(w *world) { w.Members[1].Doubt = behind }}, problem.NoPartner, noFailover + behind.What},
-	{[]change{unfit("db2", "check pg is bad")}, problem.NodeUnfit, noFailover + "db2 can't hold the group: check pg is bad"},
+	{[]change{func(w *world) { w.Members[1].Data = behind }}, problem.NoStandby, noFailover + behind.What},
+	{[]change{func(w *world) { w.Members[1].Doubt = behind }}, problem.NoStandby, noFailover + behind.What},
+	{[]change{ineligible("db2", "check pg is bad")}, problem.NodeIneligible, noFailover + "db2 can't hold the group: check pg is bad"},
 	{[]change{hookFails(1)}, problem.PromoteFailed, noFailover + "the promote hook fails on db2 (exit status 1: no)"},
 	{[]change{is("arb", IsSilent)}, problem.NoSpareVote, noFailover + "arb is not responding, so without db1 there would be no quorum"},
 	{[]change{node("arb", func(n *Node) {
@@ -141,8 +141,8 @@ var verdicts = []struct {
 
 	{[]change{free, hookFails(0), hookFails(1)}, problem.PromoteFailed, down + "the promote hook fails on db1 and db2 (exit status 1: no)"},
 	{[]change{hookFails(0), hookFails(1), func(w *world) { w.Held = false }}, problem.PromoteFailed, down + "the promote hook fails on db1 and db2 (exit status 1: no)"},
-	{[]change{free, unfit("db1", "check pg is bad"), unfit("db2", "check pg is bad")}, problem.NodeUnfit, down + "db1 and db2 can't hold the group: check pg is bad"},
-	{[]change{free, is("db1", IsSilent), unfit("db2", "check pg is bad")}, problem.NodeUnfit, down + "db2 can't hold the group: check pg is bad; db1 is not responding"},
+	{[]change{free, ineligible("db1", "check pg is bad"), ineligible("db2", "check pg is bad")}, problem.NodeIneligible, down + "db1 and db2 can't hold the group: check pg is bad"},
+	{[]change{free, is("db1", IsSilent), ineligible("db2", "check pg is bad")}, problem.NodeIneligible, down + "db2 can't hold the group: check pg is bad; db1 is not responding"},
 	{[]change{func(w *world) { w.Broken = dead }}, problem.ServerDown, down + dead.What},
 	{[]change{free, func(w *world) { w.Broken = dead }}, problem.ServerDown, down + dead.What},
 	{[]change{takenByDB2, func(w *world) {
@@ -151,7 +151,7 @@ var verdicts = []struct {
 	{[]change{is("db1", IsSilent), maintenance}, problem.Maintenance, down + "db1 may still have the VIP, and maintenance mode prevents fencing it"},
 	{[]change{is("db1", IsSilent), sealed}, problem.LedgerSealed, down + "it is sealed"},
 	{[]change{free, is("db2", IsSilent), func(w *world) { w.Suspect, w.FormerBoot = "db1", true }}, problem.NotProvedOff, down + "db1 has rebooted; the group stays down until its previous boot is confirmed stopped, because a second copy of that virtual machine could still be running; db2 is not responding"},
-	{[]change{free, is("db2", IsSilent), unfit("db1", "a check fails"), stopFails}, problem.DemoteFailed, down + "the demote hook fails on db1 (exit status 1); db2 is not responding"},
+	{[]change{free, is("db2", IsSilent), ineligible("db1", "a check fails"), stopFails}, problem.DemoteFailed, down + "the demote hook fails on db1 (exit status 1); db2 is not responding"},
 	{[]change{is("db1", IsSilent)}, problem.UnderWay, down + "db1 stopped responding; db2 is about to take over"},
 	{[]change{is("db1", IsSilent), takenByDB2}, problem.UnderWay, down + "db1 may still have the VIP; db2 takes over once db1 has released it or is confirmed stopped"},
 	{[]change{is("db1", IsSilent), takenByDB2, func(w *world) { w.Fencer = "db2" }}, problem.UnderWay, down + "db2 is fencing db1"},
@@ -169,9 +169,9 @@ var verdicts = []struct {
 	{[]change{is("db1", IsAwaited)}, problem.NotHeardYet, "? can't tell whether orders is up: solevip has just started, and is waiting for the first report from db1"},
 
 	{[]change{vrrpOn("db2")}, "", ready},
-	{[]change{vrrpOn("db2"), unfit("db2", "check web is bad")}, problem.NodeUnfit, noFailover + "db2 can't hold the group: check web is bad"},
+	{[]change{vrrpOn("db2"), ineligible("db2", "check web is bad")}, problem.NodeIneligible, noFailover + "db2 can't hold the group: check web is bad"},
 	{[]change{vrrpOn("db1")}, problem.VRRPUnknown, "? orders is up on db1; VRRP does not show whether a backup is ready; run solevip status on a backup"},
-	{[]change{vrrpOn("db2"), free, unfit("db2", "check web is bad")}, problem.NodeUnfit, down + "db2 can't hold the group: check web is bad"},
+	{[]change{vrrpOn("db2"), free, ineligible("db2", "check web is bad")}, problem.NodeIneligible, down + "db2 can't hold the group: check web is bad"},
 	{[]change{vrrpOn("arb"), free, func(w *world) { w.Deaf = true }}, problem.VRRPUnknown, "? can't tell whether orders is up: arb receives no VRRP adverts for the group; run solevip status on a member"},
 	{[]change{noPath, is("arb", IsSilent), func(w *world) { w.VRRP, w.Self = true, "db1" }}, "", ready},
 }

@@ -52,7 +52,7 @@ func (a *addresses) toRecord(known *facts, bound string) Action {
 	}
 	self := known.cfg.Self
 	return Propose{arbiter.Assign{
-		Group: known.cfg.Group, Boot: self, Epoch: known.group.Epoch, Seen: known.rec.Nodes[self.Node].Beat, Addresses: a.due,
+		Group: known.cfg.Group, Boot: self, Epoch: known.group.Epoch, Seen: known.rec.Nodes[self.Node].Renewals, Addresses: a.due,
 	}}
 }
 
@@ -122,7 +122,7 @@ func (f *facts) request() (take arbiter.Take, why reason) {
 	take = arbiter.Take{Group: f.cfg.Group, Boot: f.cfg.Self, Seen: arbiter.See(f.rec, f.fromName)}
 	take.Protection, take.Accept = f.cfg.Protection, f.cfg.Accept
 	if f.cfg.Database {
-		take.Life = f.life
+		take.RunID = f.runID
 	}
 	if f.fromName != f.cfg.Group {
 		take.From = f.fromName

@@ -29,9 +29,9 @@ func (m *Machine) challenge(now time.Duration) (Action, reason) {
 		return nil, because(problem.ReasonHeldElsewhere, g.Holder.Node+" holds the group and renews its lease")
 	case m.keptStopped().given():
 		return nil, m.keptStopped()
-	case m.rec.HeirsOf(g).Exclude(m.cfg.Self.Node):
-		return nil, reasonOf(WhyNoHeir(m.rec, g, m.cfg.Self.Node))
-	case now < m.heldBack && (m.shotNeeded() || m.cfg.Database && !g.Idle()):
+	case m.rec.SuccessorsOf(g).Exclude(m.cfg.Self.Node):
+		return nil, reasonOf(WhyNoSuccessor(m.rec, g, m.cfg.Self.Node))
+	case now < m.heldBack && (m.needsPowerOff() || m.cfg.Database && !g.Idle()):
 		return nil, because(problem.Maintenance, m.maintenance())
 	case g.Next != "" && g.Next != m.cfg.Self.Node && now < at:
 		return nil, because(problem.ReasonMoving, "waiting for "+g.Next+", the target of the switchover")
@@ -43,11 +43,11 @@ func (m *Machine) challenge(now time.Duration) (Action, reason) {
 		return nil, because(problem.ReasonBeingFenced, "this node is being fenced, because its previous boot is not confirmed stopped")
 	case m.orderedOff(now):
 		return nil, because(problem.ReasonBeingFenced, "this node is being powered off at an operator's request")
-	case now < m.shotBy:
+	case now < m.powerOffBy:
 		return nil, because(problem.ReasonBeingFenced, "fencing of this node was cancelled just now; waiting in case the power-off still arrives")
-	case g.Epoch == 0 && m.cfg.Asks && !m.strangers.alone(now, take.Addresses):
-		return m.strangers.listen(now, m.cfg.Group, take.Addresses)
-	case m.unheld && now < m.strangers.foreign:
+	case g.Epoch == 0 && m.cfg.Asks && !m.addressConflicts.alone(now, take.Addresses):
+		return m.addressConflicts.listen(now, m.cfg.Group, take.Addresses)
+	case m.unheld && now < m.addressConflicts.foreign:
 		return nil, checkingLink
 	case !m.mayPropose(now):
 		return nil, asking
@@ -79,7 +79,7 @@ func (m *Machine) whyNot(now time.Duration) reason {
 		return m.withTrouble(m.whyNoData())
 	case m.spared(now).given():
 		return m.withTrouble(m.spared(now))
-	case m.suspectedBefore() && m.rec.AwaitsHeir(m.from):
+	case m.suspectedBefore() && m.rec.AwaitsSuccessor(m.from):
 		return because(problem.ReasonFormerBoot, self+" has rebooted; waiting for another member to confirm that its previous lease has expired").ifFormerOff(self)
 	case m.suspectedBefore():
 		why := because(problem.ReasonFormerBoot, problem.NewBootNotProvedOff(self).What)

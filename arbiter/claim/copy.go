@@ -22,7 +22,7 @@ type twin struct {
 	movedAt  time.Duration // when our beat moved before we registered
 	moves    int
 	strange  int
-	beat     uint64 // at our last beat that was agreed
+	renewals uint64 // at our last beat that was agreed
 	made     int    // what may have raised it since
 	underway int    // what was proposed and has no answer yet
 	late     int    // what had its answer while our newest beat was under way: it may come behind it
@@ -32,20 +32,20 @@ type twin struct {
 
 // listens is until when a daemon that has nothing up waits for the beat of a copy.
 func (s *Session) listens() time.Duration {
-	return s.pulse.At + 2*Beat(max(s.ttl, s.former().TTL())) + s.margin
+	return s.pulse.At + 2*RenewInterval(max(s.ttl, s.former().TTL())) + s.margin
 }
 
 // mayBeCopy reports whether the ledger knows our boot, and this process has nothing of what that
 // boot holds. An incarnation that was made in this network namespace, where no other daemon of the
 // node runs, is no copy's. To listen would only have a peer take this machine for dead.
 func (s *Session) mayBeCopy() bool {
-	known := s.Alone && s.self.Space() != ""
+	known := s.Exclusive && s.self.Space() != ""
 	return !s.registered && s.Anew && !known && !s.twin.spoke && s.former().Boot == s.self && s.rec.Involves(s.self)
 }
 
 // noteMove takes a change of our own node in the ledger.
 func (s *Session) noteMove(now time.Duration, was arbiter.Node) {
-	if t := &s.twin; s.mayBeCopy() && was.Boot == s.self && now-t.movedAt >= Beat(s.ttl)/2 {
+	if t := &s.twin; s.mayBeCopy() && was.Boot == s.self && now-t.movedAt >= RenewInterval(s.ttl)/2 {
 		t.movedAt = now
 		t.moves++
 		t.found = t.found || t.moves > 1 // the first may be what our former process had under way
@@ -59,7 +59,7 @@ func (s *Session) Made(c arbiter.Command) {
 	}
 	s.twin.made++
 	s.twin.underway++
-	if _, beat := c.(arbiter.Beat); beat {
+	if _, renewal := c.(arbiter.Renew); renewal {
 		s.twin.late = 0
 	}
 }
@@ -75,7 +75,7 @@ func (s *Session) Answered(c arbiter.Command) {
 // raises reports whether a command that is agreed raises its node's beat.
 func raises(c arbiter.Command) bool {
 	switch c.(type) {
-	case arbiter.Register, arbiter.Beat, arbiter.Arm, arbiter.Take, arbiter.Succeed:
+	case arbiter.Register, arbiter.Renew, arbiter.Arm, arbiter.Take, arbiter.Succeed:
 		return true
 	}
 	return false
@@ -83,7 +83,7 @@ func raises(c arbiter.Command) bool {
 
 // count compares our beat, as of the one that was agreed just now, with what we did for it. Where an answer is late or lost, the ledger's
 // client sends the beat again, and both may be agreed. So only a beat that was answered soon after another one says anything.
-func (s *Session) count(beat uint64, took time.Duration) {
+func (s *Session) count(renewals uint64, took time.Duration) {
 	t := &s.twin
 	if t.made == 0 { // nobody says what the machines propose
 		return
@@ -92,18 +92,18 @@ func (s *Session) count(beat uint64, took time.Duration) {
 	t.slow = took > s.soon()
 	switch {
 	case was || t.slow:
-	case t.beat > 0 && beat > t.beat+uint64(t.made):
+	case t.renewals > 0 && renewals > t.renewals+uint64(t.made):
 		t.strange++
 	default:
 		t.strange = 0
 	}
-	t.beat, t.made = beat, t.underway+t.late-1 // without that very beat
+	t.renewals, t.made = renewals, t.underway+t.late-1 // without that very beat
 	t.found = t.found || t.strange >= maxStrange
 }
 
 // soon is within how long an answer comes to a beat that was sent once. No client of the ledger tries again so early, unless a
 // connection breaks.
-func (s *Session) soon() time.Duration { return Beat(s.ttl) / 5 }
+func (s *Session) soon() time.Duration { return RenewInterval(s.ttl) / 5 }
 
 // Copied reports whether another daemon has our boot.
 func (s *Session) Copied() bool { return s.twin.found }

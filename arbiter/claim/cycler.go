@@ -132,7 +132,7 @@ func (c *Cycler) Next(s Situation) Action {
 
 func (c *Cycler) restoreAny(s Situation) Action {
 	for _, node := range c.Reads {
-		if w, renewal := c.watch(node), s.Record.Nodes[node].Beat; w.renewal != renewal {
+		if w, renewal := c.watch(node), s.Record.Nodes[node].Renewals; w.renewal != renewal {
 			w.renewal, w.reads = renewal, attempts{}
 		}
 		if a := c.restore(s, node); a != nil {
@@ -186,13 +186,13 @@ func (c *Cycler) gatherEvidence(s Situation, node string) Action {
 	if a, due := c.abandon(s, node); due && !c.stuck(s, node) {
 		return a
 	}
-	unclaimed := !s.Ending && !s.Record.Maintenance.On && s.Now >= c.expiresAt(s, node)+Beat(c.TTL)
+	unclaimed := !s.Ending && !s.Record.Maintenance.On && s.Now >= c.expiresAt(s, node)+RenewInterval(c.TTL)
 	reads := restores && w.reads.count == 0 || !restores && unclaimed
 	standbyHadTurn := waited >= standbyWaits*c.takeover(s, node) || !standbyMayTake(s.Record, node)
 	switch {
 	case w.attempt != nil || w.report != nil:
 	case reads && c.readable(s, node):
-		c.result = &powerResult{Fenced: Fenced{Suspect: n.Boot}, renewal: n.Beat}
+		c.result = &powerResult{Fenced: Fenced{Suspect: n.Boot}, renewal: n.Renewals}
 		c.stops = restores && !n.Fenced && !c.watched(s, node)
 		return ReadPower{n.Boot}
 	case stranded && c.renews(s, node) && standbyHadTurn && s.Now >= w.cuts.at && c.mayCycle(s, node):
@@ -220,7 +220,7 @@ func (c *Cycler) abandon(s Situation, node string) (a Action, due bool) {
 	}
 	return Propose{arbiter.Cycled{
 		Boot: c.Self, Target: node, Seen: s.Record.Nodes[node].Cycle.Serial, End: arbiter.CycleAbandoned,
-		Rival:  arbiter.Rival{Boot: f.By, Beat: s.Record.Nodes[f.By.Node].Beat},
+		Rival:  arbiter.Rival{Boot: f.By, Renewals: s.Record.Nodes[f.By.Node].Renewals},
 		Detail: f.By.Node + " stopped responding before the power cycle had a result",
 	}}, true
 }
@@ -233,11 +233,11 @@ func (c *Cycler) report(s Situation) Action {
 	n, patience := s.Record.Nodes[node], c.takeover(s, node)
 	f, open := s.Record.OpenCycle(node)
 	if e.cut && e.renewal == 0 && n.Boot == e.Suspect {
-		e.renewal = n.Beat
+		e.renewal = n.Renewals
 	}
-	interval := Beat(max(c.TTL, n.TTL())) // it must miss two renewals, one of them since the proof
+	interval := RenewInterval(max(c.TTL, n.TTL())) // it must miss two renewals, one of them since the proof
 	overAt := max(max(e.since, s.Pulses[node].At+interval)+interval+c.Margin, c.reconnectedBy(s, node))
-	last, over := n.Beat, s.Now >= overAt && s.Outage.workedUntil(overAt, c.TTL)
+	last, over := n.Renewals, s.Now >= overAt && s.Outage.workedUntil(overAt, c.TTL)
 	if n.Boot.Kernel != e.Suspect.Kernel { // something else has switched it on
 		last, over = n.Cycle.Last, true
 	}
@@ -288,11 +288,11 @@ func (c *Cycler) outwaits(s Situation, node string, age time.Duration) bool {
 	return by > 0 && s.Now < by+patience && age < (resultWaits+1)*patience+max(s.Outage.reconnect, s.Outage.grace)
 }
 
-// Done takes the [Proposed], [Fenced] or [Revived] that answers the last action. It reports whether
+// Done takes the [Proposed], [Fenced] or [PowerOnResult] that answers the last action. It reports whether
 // [Cycler.Next] should be called at once; after a failed proposal it can wait for its usual time.
 func (c *Cycler) Done(now time.Duration, e Event) (goOn bool) {
 	switch e := e.(type) {
-	case Revived:
+	case PowerOnResult:
 		c.restored(now, e)
 	case Fenced:
 		c.busy = false
@@ -333,7 +333,7 @@ func (c *Cycler) answered(e Proposed) {
 	c.reported(e.Command, refused)
 	switch cmd := e.Command.(type) {
 	case arbiter.Witness:
-		if overtaken := refused && e.Record.Nodes[cmd.Target.Node].Beat != cmd.Seen; !overtaken || !c.result.cut {
+		if overtaken := refused && e.Record.Nodes[cmd.Target.Node].Renewals != cmd.Seen; !overtaken || !c.result.cut {
 			c.result = nil
 		}
 	case arbiter.Report:
@@ -361,15 +361,15 @@ func (c *Cycler) awaited(s Situation, node string) bool {
 // renews reports whether a node was seen to renew its lease lately, and not merely found in the ledger.
 func (c *Cycler) renews(s Situation, node string) bool {
 	p := s.Pulses[node]
-	return p.At > p.Began && s.Now < p.At+2*Beat(max(c.TTL, p.Node.TTL()))
+	return p.At > p.Began && s.Now < p.At+2*RenewInterval(max(c.TTL, p.Node.TTL()))
 }
 
 // standbyMayTake reports whether a stranded primary has a standby that may yet take over, and then
 // fences it by a claim. One whose server is not up may come back with every write.
 func standbyMayTake(r arbiter.Record, node string) bool {
 	for name, g := range r.Groups {
-		if standby := g.Data.Partner; g.Suspect.Node == node && standby != "" && r.Stranded(g) {
-			if server, _ := r.Nodes[standby].Server(name); server.Life == "" || server.Life == g.Data.Life {
+		if standby := g.Data.Standby; g.Suspect.Node == node && standby != "" && r.Stranded(g) {
+			if server, _ := r.Nodes[standby].Server(name); server.RunID == "" || server.RunID == g.Data.RunID {
 				return true
 			}
 		}
@@ -397,8 +397,8 @@ func (c *Cycler) mayCycle(s Situation, node string) bool {
 // abandoned: for the last check right before the command, beside [arbiter.Cycle.Stands].
 func (c *Cycler) MayCut(s Situation) bool { return s.Now < s.Pulses[c.Self.Node].At+c.TTL/2 }
 
-// Pursues reports whether this process goes on with an open fence of its boot.
-func (c *Cycler) Pursues(open arbiter.Fence) bool {
+// IsFencing reports whether this process goes on with an open fence of its boot.
+func (c *Cycler) IsFencing(open arbiter.Fence) bool {
 	announced := c.announced != nil && c.announced.Target == open.Target
 	return open.Operator == "" && (announced || c.result != nil && c.result.cut)
 }

@@ -37,7 +37,7 @@ func (s *story) aboutCycles(w []string) error {
 	case "quorum":
 		s.cycler.mute = w[1] == "lost"
 	case "standby", "online":
-		return s.commit(arbiter.Standby{Node: "b", Target: w[1], On: w[0] == "standby", Operator: "ann", Reason: "firmware"})
+		return s.commit(arbiter.OutOfService{Node: "b", Target: w[1], On: w[0] == "standby", Operator: "ann", Reason: "firmware"})
 	case "overtaken":
 		s.cycler.late = w[1]
 	case "tick":
@@ -48,7 +48,7 @@ func (s *story) aboutCycles(w []string) error {
 		for range seconds {
 			s.now += time.Second
 			for _, node := range w[2:] {
-				if err := s.commit(s.beatOf(node)); err != nil {
+				if err := s.commit(s.renewalOf(node)); err != nil {
 					return err
 				}
 			}
@@ -96,7 +96,7 @@ func (c *cyclerStage) answer(word string) (claim.Event, error) {
 	case claim.CutPower:
 		e.Suspect, e.Commanded = a.Cycle.Target, slices.Contains([]string{"off", "not-off"}, word)
 	case claim.RestorePower:
-		return claim.Revived{Suspect: a.Target, On: strings.HasPrefix(word, "on"), Commanded: word != "on-already", Method: "ipmi"}, nil
+		return claim.PowerOnResult{Suspect: a.Target, On: strings.HasPrefix(word, "on"), Commanded: word != "on-already", Method: "ipmi"}, nil
 	default:
 		return nil, errors.New("no device is asked")
 	}
@@ -123,7 +123,7 @@ func (s *story) cycle() {
 			break
 		}
 		if c.late != "" {
-			s.say("a beat of %s comes first: %v", c.late, s.commit(s.beatOf(c.late)) == nil)
+			s.say("a beat of %s comes first: %v", c.late, s.commit(s.renewalOf(c.late)) == nil)
 			c.late = ""
 		}
 		err := s.commit(p.Command)

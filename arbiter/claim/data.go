@@ -11,7 +11,7 @@ import (
 // that is ([arbiter.Data]). It counts only for the life that the node's server had then.
 
 // Served says which life the database server of this node has behind the group; "" while it is down. See [arbiter.Served].
-type Served struct{ Life string }
+type Served struct{ RunID string }
 
 func (Served) event() {}
 
@@ -30,7 +30,7 @@ func (f *facts) whyNoData() reason {
 	case !f.cfg.Database && !f.rec.Groups[name].Data.IsDetached():
 		return because(problem.OtherFile, "the group has a database, but this node's configuration has none")
 	}
-	if err := f.rec.MayWrite(name, f.cfg.Self.Node, f.life); err != nil {
+	if err := f.rec.MayWrite(name, f.cfg.Self.Node, f.runID); err != nil {
 		return reasonOf(problem.Of(err, problem.MayLackWrites))
 	}
 	return reason{}
@@ -40,10 +40,10 @@ func (f *facts) whyNoData() reason {
 // another node has the data. A server that is down may come back as it was.
 func (f *facts) lacksData() string {
 	data := f.group.Data
-	if !f.cfg.Database || !data.Known() || !f.mine() || f.life == "" && data.Partner == f.cfg.Self.Node {
+	if !f.cfg.Database || !data.Known() || !f.mine() || f.runID == "" && data.Standby == f.cfg.Self.Node {
 		return ""
 	}
-	if err := f.rec.MayWrite(f.cfg.Group, f.cfg.Self.Node, f.life); err != nil {
+	if err := f.rec.MayWrite(f.cfg.Group, f.cfg.Self.Node, f.runID); err != nil {
 		return err.Error()
 	}
 	return ""
@@ -53,7 +53,7 @@ func (f *facts) lacksData() string {
 // this node's file while it was the writer. So the group is never given back as clean.
 func (f *facts) leavesOpen() bool {
 	data := f.group.Data
-	return !f.cfg.Database && data.Writer == f.cfg.Self.Node && data.Epoch > 0 && !data.IsDetached()
+	return !f.cfg.Database && data.Primary == f.cfg.Self.Node && data.Epoch > 0 && !data.IsDetached()
 }
 
 // movesInVain reports whether the group is held here, and can't go where it was moved: that node can't have the database any more, or
@@ -66,7 +66,7 @@ func (f *facts) movesInVain() bool {
 // orElse says what ends the suspicion of a former boot of this node, besides an operator: a peer's fence, where there is one that may
 // take the group, or its power cycle.
 func (f *facts) orElse() string {
-	if data := f.from.Data; data.Known() && (data.Partner == "" || !f.maySucceed(data.Partner)) {
+	if data := f.from.Data; data.Known() && (data.Standby == "" || !f.maySucceed(data.Standby)) {
 		if WhyNoCycle(f.rec, f.cfg.Self.Node) == "" {
 			return "wait until another member power-cycles this node, or, if no other instance of this machine is running"
 		}
@@ -78,7 +78,7 @@ func (f *facts) orElse() string {
 // maySucceed reports whether another node may have the group's database, as far as it told of its server.
 func (f *facts) maySucceed(node string) bool {
 	told, _ := f.rec.Nodes[node].Server(f.cfg.Group)
-	return !f.group.Data.Known() || f.rec.MayWrite(f.cfg.Group, node, told.Life) == nil
+	return !f.group.Data.Known() || f.rec.MayWrite(f.cfg.Group, node, told.RunID) == nil
 }
 
 // TellServers says which database servers the ledger should know to be here, as [arbiter.Servers] writes them, and reports
@@ -93,16 +93,16 @@ func (s *Session) TellServers(servers string) bool {
 // 0 only the ttl counts.
 func (s *Session) ReportEvery(every time.Duration) { s.reportEvery = every }
 
-// beatEvery is the time between two beats.
-func (s *Session) beatEvery() time.Duration {
+// renewEvery is the time between two beats.
+func (s *Session) renewEvery() time.Duration {
 	if s.reportEvery > 0 {
-		return min(Beat(s.ttl), s.reportEvery)
+		return min(RenewInterval(s.ttl), s.reportEvery)
 	}
-	return Beat(s.ttl)
+	return RenewInterval(s.ttl)
 }
 
-// newLife reports whether the ledger knows another life of a server here than it has. Others wait for that: nobody becomes a
-// partner in a life that was not told.
-func (s *Session) newLife() bool {
-	return !arbiter.SameLives(s.servers, s.former().Servers)
+// newRunID reports whether the ledger knows another life of a server here than it has. Others wait for that: nobody becomes a
+// standby in a life that was not told.
+func (s *Session) newRunID() bool {
+	return !arbiter.SameRunIDs(s.servers, s.former().Servers)
 }

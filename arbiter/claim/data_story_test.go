@@ -17,21 +17,21 @@ func (s *story) aboutDatabases(w []string) error {
 		switch w[1] {
 		case "serves":
 			s.served[w[0]] = strings.Join(w[2:], " ")
-			return s.happens(s.beatOf(w[0]))
+			return s.happens(s.renewalOf(w[0]))
 		case "opens":
-			return s.happens(arbiter.Open{Group: "g", Boot: self, Epoch: g.Epoch, Life: s.served[w[0]], Position: "0-1-7"})
+			return s.happens(arbiter.SetPrimary{Group: "g", Boot: self, Epoch: g.Epoch, RunID: s.served[w[0]], Position: "0-1-7"})
 		case "pairs":
-			return s.happens(arbiter.Pair{Group: "g", Boot: self, Epoch: g.Epoch, Partner: w[2], Life: s.served[w[2]], Seen: g.Data.Serial})
+			return s.happens(arbiter.AddStandby{Group: "g", Boot: self, Epoch: g.Epoch, Standby: w[2], RunID: s.served[w[2]], Seen: g.Data.Serial})
 		case "detaches":
 			return s.happens(arbiter.Detach{Node: w[0], Group: "g", Epoch: g.Epoch, Operator: "ann"})
 		case "goes-alone":
-			return s.happens(arbiter.Alone{Group: "g", Boot: self, Epoch: g.Epoch})
+			return s.happens(arbiter.DropStandby{Group: "g", Boot: self, Epoch: g.Epoch})
 		}
 	}
 	switch rest := strings.Join(w[1:], " "); w[0] {
 	case "serves":
 		s.served[s.cfg.Self.Node] = rest
-		s.step(claim.Served{Life: rest})
+		s.step(claim.Served{RunID: rest})
 	case "replicates":
 		s.step(claim.Replicating{})
 	case "forgets-database": // the file of the next process has none
@@ -42,7 +42,7 @@ func (s *story) aboutDatabases(w []string) error {
 	case "detaches":
 		return s.happens(arbiter.Detach{Node: s.cfg.Self.Node, Group: "g", Epoch: g.Epoch, Operator: "ann"})
 	case "entrust":
-		return s.happens(arbiter.Entrust{Node: "arb", Group: "g", Epoch: g.Epoch, To: rest, Operator: "ann", Reason: "it was filled"})
+		return s.happens(arbiter.AcceptLoss{Node: "arb", Group: "g", Epoch: g.Epoch, To: rest, Operator: "ann", Reason: "it was filled"})
 	default:
 		return errNoVerb
 	}
@@ -50,6 +50,6 @@ func (s *story) aboutDatabases(w []string) error {
 }
 
 // servedAs is what a node tells of its server behind g.
-func servedAs(life string) string {
-	return arbiter.Servers(map[string]arbiter.Served{"g": {Life: life}})
+func servedAs(runID string) string {
+	return arbiter.Servers(map[string]arbiter.Served{"g": {RunID: runID}})
 }

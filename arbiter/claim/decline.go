@@ -21,5 +21,5 @@ func (f *facts) decline() Action {
 func (f *facts) fitter(name string) bool {
 	g := f.from
 	gaveUp := name == g.Previous && (g.Holder.IsZero() || !f.cfg.Preempt && !f.drained(f.cfg.Self.Node))
-	return !gaveUp && name != g.Holder.Node && f.rec.Nodes[name].WhyUnfit(f.cfg.Group) == "" && f.maySucceed(name)
+	return !gaveUp && name != g.Holder.Node && f.rec.Nodes[name].WhyIneligible(f.cfg.Group) == "" && f.maySucceed(name)
 }

@@ -38,7 +38,7 @@ func (e Wanted) reason(protection arbiter.Protection) reason {
 	case protection == arbiter.ProtectVRRP:
 		return because(problem.ReasonVRRPBackup, e.Why)
 	}
-	return because(problem.NodeUnfit, e.Why)
+	return because(problem.NodeIneligible, e.Why)
 }
 
 // Foreign says until when the addresses may be up outside of the ledger, for all that VRRP tells: under another name of the group,
@@ -67,8 +67,8 @@ type Fenced struct {
 	Causes    problem.FenceCauses // why it is not off
 }
 
-// Revived is what came of a [RestorePower].
-type Revived struct {
+// PowerOnResult is what came of a [RestorePower].
+type PowerOnResult struct {
 	Suspect arbiter.Boot
 	On      bool
 	Method  string
@@ -120,21 +120,21 @@ type GivenBack struct{ Group string }
 // Ticked is nothing but the passing of time, due at [Machine.Wake].
 type Ticked struct{}
 
-func (Seen) event()      {}
-func (Renewed) event()   {}
-func (Wanted) event()    {}
-func (Foreign) event()   {}
-func (Proposed) event()  {}
-func (Fenced) event()    {}
-func (Revived) event()   {}
-func (Promoted) event()  {}
-func (Demoted) event()   {}
-func (Stopped) event()   {}
-func (Stuck) event()     {}
-func (Bound) event()     {}
-func (Unbound) event()   {}
-func (GivenBack) event() {}
-func (Ticked) event()    {}
+func (Seen) event()          {}
+func (Renewed) event()       {}
+func (Wanted) event()        {}
+func (Foreign) event()       {}
+func (Proposed) event()      {}
+func (Fenced) event()        {}
+func (PowerOnResult) event() {}
+func (Promoted) event()      {}
+func (Demoted) event()       {}
+func (Stopped) event()       {}
+func (Stuck) event()         {}
+func (Bound) event()         {}
+func (Unbound) event()       {}
+func (GivenBack) event()     {}
+func (Ticked) event()        {}
 
 // Action is something to do. Every action but [Announce], [Farewell], [CallOff] and [Cancel] is
 // answered by an event when it is done.

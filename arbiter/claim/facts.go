@@ -32,8 +32,8 @@ type facts struct {
 	pulses      Pulses
 	suspectAt   time.Duration // since when the ledger names the group's suspect
 	returned    time.Duration // when its node was heard of again, after it had stood still
-	shotBy      time.Duration // when a shot at a former boot of this node will have landed
-	life        string        // of the database server here, "" while it is down
+	powerOffBy  time.Duration // when a shot at a former boot of this node will have landed
+	runID       string        // of the database server here, "" while it is down
 	rebooted    bool          // the first record had another kernel for this node
 	dirty       bool          // it said itself that it could not demote
 	trouble     trouble       // what went wrong here last, and was not mended since
@@ -46,7 +46,7 @@ func (f *facts) observe(now time.Duration, r arbiter.Record) {
 		f.rebooted = r.Nodes[f.cfg.Self.Node].Boot.Kernel != f.cfg.Self.Kernel
 	}
 	f.noteReturn(now, r)
-	f.noteShot(now, r)
+	f.notePowerOff(now, r)
 	renewed := f.pulses.observe(now, r, f.cfg.Shared)
 	if p := r.Maintenance; !f.seen || p.Serial != f.rec.Maintenance.Serial {
 		f.heldBack = 0
@@ -97,7 +97,7 @@ func (f *facts) resume(now time.Duration) {
 	for _, p := range f.pulses {
 		newest = max(newest, p.At)
 	}
-	if f.seen && newest-f.renewedAt > 2*Beat(f.cfg.TTL) {
+	if f.seen && newest-f.renewedAt > 2*RenewInterval(f.cfg.TTL) {
 		f.resumedAt = now
 	}
 	f.renewedAt = newest
@@ -138,7 +138,7 @@ func (f *facts) takeable(now time.Duration) (at time.Duration, ahead int) {
 			ahead++
 		}
 	}
-	return at + time.Duration(ahead)*Beat(f.cfg.TTL), ahead
+	return at + time.Duration(ahead)*RenewInterval(f.cfg.TTL), ahead
 }
 
 // outrank names the members that come before this node. One that is being drained comes last.

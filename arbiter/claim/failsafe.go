@@ -10,31 +10,31 @@ import (
 )
 
 // Failsafe renews a node's lease while its beats get no answer, by the promises of all its heirs.
-// A node has one. Call [Failsafe.Requests] at [Failsafe.Wake]. The heirs' side is in heir.go, and the
+// A node has one. Call [Failsafe.Requests] at [Failsafe.Wake]. The heirs' side is in successor.go, and the
 // argument in README.md. The zero value is useless; see [NewFailsafe].
 type Failsafe struct {
 	self        arbiter.Boot
 	ttl, margin time.Duration
 	shared      *Shared
-	names       arbiter.Heirs
-	heirs       []heir
+	names       arbiter.Successors
+	successors  []successor
 
-	rec     arbiter.Record // as of the newest beat that was agreed
-	beat    time.Duration  // when that was sent
-	until   time.Duration  // the lease's deadline, by that beat or by promises
-	offered bool           // the beats name the heirs
+	rec         arbiter.Record // as of the newest beat that was agreed
+	renewalSent time.Duration  // when that was sent
+	until       time.Duration  // the lease's deadline, by that beat or by promises
+	offered     bool           // the beats name the heirs
 }
 
-// heir is what a holder knows of one of them.
-type heir struct {
+// successor is what a holder knows of one of them.
+type successor struct {
 	name     string
 	promised time.Duration // when the newest request was sent that it agreed to
 	askAt    time.Duration // when it may be asked again
 	trouble  string        // why the last answer was no promise
 }
 
-// AskHeir asks a node for its promise. The answer is for [Failsafe.Answered].
-type AskHeir struct {
+// AskSuccessor asks a node for its promise. The answer is for [Failsafe.Answered].
+type AskSuccessor struct {
 	Node    string
 	Request PromiseRequest
 	Sent    time.Duration // a promise counts from here
@@ -54,67 +54,67 @@ func (e Promised) extend(now, deadline, ttl, margin time.Duration) time.Duration
 	return max(deadline, e.Sent+ttl)
 }
 
-// NewFailsafe is for a node whose groups these heirs may take. Without any it never asks.
-func NewFailsafe(self arbiter.Boot, heirs arbiter.Heirs, ttl, margin time.Duration, shared *Shared) *Failsafe {
-	f := &Failsafe{self: self, ttl: ttl, margin: margin, shared: shared, names: heirs}
-	for _, name := range heirs.Names() {
-		f.heirs = append(f.heirs, heir{name: name})
+// NewFailsafe is for a node whose groups these successors may take. Without any it never asks.
+func NewFailsafe(self arbiter.Boot, successors arbiter.Successors, ttl, margin time.Duration, shared *Shared) *Failsafe {
+	f := &Failsafe{self: self, ttl: ttl, margin: margin, shared: shared, names: successors}
+	for _, name := range successors.Names() {
+		f.successors = append(f.successors, successor{name: name})
 	}
 	return f
 }
 
-// Renewed takes a beat that was agreed, and returns the heirs for [Session.TellHeirs]. They change
+// Renewed takes a beat that was agreed, and returns the heirs for [Session.SetSuccessors]. They change
 // only here, when every earlier beat is stale, so none that is under way can withdraw them.
-func (f *Failsafe) Renewed(e Renewed) arbiter.Heirs {
-	f.rec, f.beat, f.until = e.Record, e.Sent, max(f.until, e.Sent+f.ttl)
-	for i := range f.heirs {
-		f.heirs[i].trouble = ""
+func (f *Failsafe) Renewed(e Renewed) arbiter.Successors {
+	f.rec, f.renewalSent, f.until = e.Record, e.Sent, max(f.until, e.Sent+f.ttl)
+	for i := range f.successors {
+		f.successors[i].trouble = ""
 	}
-	if f.offered = !f.rec.Outdated() && !slices.ContainsFunc(f.heirs, f.gone); f.offered {
+	if f.offered = !f.rec.Outdated() && !slices.ContainsFunc(f.successors, f.gone); f.offered {
 		return f.names
 	}
 	return ""
 }
 
-// RenewedFor is [Failsafe.Renewed] for a node whose heirs can change. After a change, promises renew
+// RenewedFor is [Failsafe.Renewed] for a node whose successors can change. After a change, promises renew
 // nothing until a beat has recorded the new list.
-func (f *Failsafe) RenewedFor(e Renewed, heirs arbiter.Heirs) arbiter.Heirs {
-	if heirs != f.names {
-		f.names, f.heirs = heirs, NewFailsafe(f.self, heirs, f.ttl, f.margin, f.shared).heirs
+func (f *Failsafe) RenewedFor(e Renewed, successors arbiter.Successors) arbiter.Successors {
+	if successors != f.names {
+		f.names, f.successors = successors, NewFailsafe(f.self, successors, f.ttl, f.margin, f.shared).successors
 	}
 	return f.Renewed(e)
 }
 
-// heirPatience is how long an heir may be silent in a working ledger, beyond its lease.
-const heirPatience = time.Minute
+// successorPatience is how long a successor may be silent in a working ledger, beyond its lease.
+const successorPatience = time.Minute
 
 // gone reports whether no promise can be expected of an heir. The list would then only keep other
 // nodes from taking over.
-func (f *Failsafe) gone(h heir) bool {
+func (f *Failsafe) gone(h successor) bool {
 	p := f.shared.Pulses[h.name]
-	return p.Node.Fenced || f.beat > max(p.SilentAt(f.ttl, f.margin), f.shared.Outage.endedAt)+heirPatience
+	return p.Node.Fenced || f.renewalSent > max(p.SilentAt(f.ttl, f.margin), f.shared.Outage.endedAt)+successorPatience
 }
 
 // recorded reports whether the ledger lets only the heirs take over.
 func (f *Failsafe) recorded() bool {
-	return f.offered && f.names != "" && f.rec.Nodes[f.self.Node].Heirs == f.names
+	return f.offered && f.names != "" && f.rec.Nodes[f.self.Node].Successors == f.names
 }
 
 // overdueAt is when the beat after the last agreed one has had half its time.
-func (f *Failsafe) overdueAt() time.Duration { return f.beat + Beat(f.ttl)*3/2 }
+func (f *Failsafe) overdueAt() time.Duration { return f.renewalSent + RenewInterval(f.ttl)*3/2 }
 
 // dueAt is when an heir is asked next. One that has promised is not asked again before all have, so
 // a hold that fails delays the failover little.
-func (f *Failsafe) dueAt(h heir) (at time.Duration, due bool) {
+func (f *Failsafe) dueAt(h successor) (at time.Duration, due bool) {
 	renewed := f.until - f.ttl
-	return max(f.overdueAt(), renewed+Beat(f.ttl), h.askAt), h.promised <= renewed
+	return max(f.overdueAt(), renewed+RenewInterval(f.ttl), h.askAt), h.promised <= renewed
 }
 
 // Wake is when [Failsafe.Requests] may have a request. That can be in the past.
 func (f *Failsafe) Wake(now time.Duration) (time.Duration, bool) {
 	end := f.until - f.margin
 	next := end
-	for _, h := range f.heirs {
+	for _, h := range f.successors {
 		if at, due := f.dueAt(h); due {
 			next = min(next, at)
 		}
@@ -125,19 +125,19 @@ func (f *Failsafe) Wake(now time.Duration) (time.Duration, bool) {
 // Requests returns the requests to send now, for a node that has so many groups up. It asks while
 // any of its machines [Machine.Holds] a group, even one that is stopping or down. Otherwise it asks
 // only to avoid a reset, since a watchdog can't be stopped without the ledger.
-func (f *Failsafe) Requests(now time.Duration, holds bool, up int) (out []AskHeir) {
+func (f *Failsafe) Requests(now time.Duration, holds bool, up int) (out []AskSuccessor) {
 	if at, some := f.Wake(now); !some || now < at {
 		return nil
 	}
 	self := f.rec.Nodes[f.self.Node]
-	request := PromiseRequest{Boot: f.self, Era: f.rec.Era(), Beat: f.shared.Pulses[f.self.Node].Node.Beat, Up: up}
-	for i, h := range f.heirs {
+	request := PromiseRequest{Boot: f.self, Era: f.rec.Era(), Renewals: f.shared.Pulses[f.self.Node].Node.Renewals, Up: up}
+	for i, h := range f.successors {
 		if at, due := f.dueAt(h); !due || now < at {
 			continue
 		}
-		f.heirs[i].askAt = now + Beat(f.ttl)/3
+		f.successors[i].askAt = now + RenewInterval(f.ttl)/3
 		if holds || self.Watchdog.Armed() {
-			out = append(out, AskHeir{Node: h.name, Request: request, Sent: now})
+			out = append(out, AskSuccessor{Node: h.name, Request: request, Sent: now})
 		}
 	}
 	return out
@@ -145,12 +145,12 @@ func (f *Failsafe) Requests(now time.Duration, holds bool, up int) (out []AskHei
 
 // Answered takes what came of a request. If that renews the lease, every machine and the watchdog
 // are to get the event.
-func (f *Failsafe) Answered(now time.Duration, a AskHeir, answer Promise, err error) (e Promised, renewed bool) {
-	i := slices.IndexFunc(f.heirs, func(h heir) bool { return h.name == a.Node })
+func (f *Failsafe) Answered(now time.Duration, a AskSuccessor, answer Promise, err error) (e Promised, renewed bool) {
+	i := slices.IndexFunc(f.successors, func(h successor) bool { return h.name == a.Node })
 	if i < 0 { // the list has changed since the request
 		return e, false
 	}
-	h := &f.heirs[i]
+	h := &f.successors[i]
 	switch known := f.rec.Nodes[a.Node].Boot; {
 	case a.Sent <= h.promised: // a later request has overtaken it
 	case err != nil:
@@ -172,7 +172,7 @@ func (f *Failsafe) Answered(now time.Duration, a AskHeir, answer Promise, err er
 
 // promisedByAll is the newest instant after which every heir has promised.
 func (f *Failsafe) promisedByAll() time.Duration {
-	return slices.MinFunc(f.heirs, func(a, b heir) int { return cmp.Compare(a.promised, b.promised) }).promised
+	return slices.MinFunc(f.successors, func(a, b successor) int { return cmp.Compare(a.promised, b.promised) }).promised
 }
 
 // FailsafeView is what a [Failsafe] shows of itself.
@@ -186,22 +186,22 @@ type FailsafeView struct {
 
 // View shows the state at an instant.
 func (f *Failsafe) View(now time.Duration) (v FailsafeView) {
-	if len(f.heirs) > 0 {
+	if len(f.successors) > 0 {
 		v.PromisedAt = f.promisedByAll()
 	}
 	if now < f.overdueAt() || !f.recorded() {
 		return v
 	}
 	v.Asking = now < f.until-f.margin
-	v.Holds = v.Asking && now >= f.beat+f.ttl-f.margin
-	if i := slices.IndexFunc(f.heirs, func(h heir) bool { return h.trouble != "" }); i >= 0 {
-		v.Missing = f.heirs[i].name + ": " + f.heirs[i].trouble
+	v.Holds = v.Asking && now >= f.renewalSent+f.ttl-f.margin
+	if i := slices.IndexFunc(f.successors, func(h successor) bool { return h.trouble != "" }); i >= 0 {
+		v.Missing = f.successors[i].name + ": " + f.successors[i].trouble
 	}
 	return v
 }
 
-// TellHeirs says which heirs the next beats record; see [Failsafe.Renewed].
-func (s *Session) TellHeirs(heirs arbiter.Heirs) { s.heirs = heirs }
+// SetSuccessors says which successors the next beats record; see [Failsafe.Renewed].
+func (s *Session) SetSuccessors(successors arbiter.Successors) { s.successors = successors }
 
 // Holds reports whether the ledger names this boot as the group's holder, and no suspect.
 func (m *Machine) Holds() bool { return m.mine() && m.clear() }
@@ -210,8 +210,8 @@ func (m *Machine) Holds() bool { return m.mine() && m.clear() }
 // no more time to shoot.
 func (m *Machine) promised(now time.Duration, e Promised) {
 	if m.Holds() {
-		m.tenure.byPromises = true
-		m.tenure.until = e.extend(now, m.tenure.until, m.cfg.TTL, m.cfg.Margin)
+		m.lease.byPromises = true
+		m.lease.until = e.extend(now, m.lease.until, m.cfg.TTL, m.cfg.Margin)
 	}
 }
 
@@ -219,7 +219,7 @@ func (m *Machine) promised(now time.Duration, e Promised) {
 // epoch. Its release is held back meanwhile: no other node could take over, and a release that was
 // sent may be agreed at any later time. A database can't be promoted without the ledger.
 func (m *Machine) mayResume(now time.Duration) bool {
-	t := &m.tenure
+	t := &m.lease
 	renewed := t.byPromises && now < t.until-m.cfg.Margin
 	return renewed && m.Holds() && !m.any() && t.ended != t.epoch && t.moving != t.epoch && !m.cfg.Database
 }
@@ -227,7 +227,7 @@ func (m *Machine) mayResume(now time.Duration) bool {
 // resume gives such a group its permit back, once this node is eligible again.
 func (m *Machine) resume(now time.Duration) {
 	if m.want && now >= m.takeAt && m.mayResume(now) && !m.stoppedByOperator() {
-		m.tenure.leaving, m.tenure.dropped = 0, 0
+		m.lease.leaving, m.lease.dropped = 0, 0
 	}
 }
 

@@ -15,8 +15,8 @@ import (
 // failsafeStage is a holder's failsafe in a story, beside its machine.
 type failsafeStage struct {
 	*claim.Failsafe
-	willing []string        // heirs that promise at once
-	open    []claim.AskHeir // requests without an answer, the oldest first
+	willing []string             // heirs that promise at once
+	open    []claim.AskSuccessor // requests without an answer, the oldest first
 	said    string
 }
 
@@ -32,7 +32,7 @@ func (s *story) aboutFailsafe(w []string) (err error) {
 	var d time.Duration
 	switch w[0] {
 	case "failsafe":
-		s.failsafe = &failsafeStage{Failsafe: claim.NewFailsafe(s.cfg.Self, arbiter.HeirsNamed(w[1:]...), ttl, margin, s.link.shared)}
+		s.failsafe = &failsafeStage{Failsafe: claim.NewFailsafe(s.cfg.Self, arbiter.SuccessorsNamed(w[1:]...), ttl, margin, s.link.shared)}
 	case "willing":
 		s.failsafe.willing = w[1:]
 	case "answer":
@@ -41,8 +41,8 @@ func (s *story) aboutFailsafe(w []string) (err error) {
 		d, err = time.ParseDuration(w[1])
 		s.now += d
 	case "heirs":
-		s.heirs[w[1]] = arbiter.HeirsNamed(w[2:]...)
-		return s.happens(s.beatOf(w[1]))
+		s.successors[w[1]] = arbiter.SuccessorsNamed(w[2:]...)
+		return s.happens(s.renewalOf(w[1]))
 	case "asked":
 		return s.request(w[1], w[2], strings.Join(w[3:], ""))
 	case "restored":
@@ -66,7 +66,7 @@ func (s *story) request(node, up, how string) error {
 	groups, err := strconv.Atoi(up)
 	req := claim.PromiseRequest{Boot: s.boot(node), Up: groups}
 	if how == "ahead" {
-		req.Beat = s.ledger.Nodes[node].Beat + 1
+		req.Renewals = s.ledger.Nodes[node].Renewals + 1
 	}
 	if s.cycler != nil {
 		s.link.shared.Pulses = s.cycler.pulses
@@ -81,7 +81,7 @@ func (s *story) request(node, up, how string) error {
 
 func (s *story) answerRequest(node, how string) error {
 	f := s.failsafe
-	i := slices.IndexFunc(f.open, func(a claim.AskHeir) bool { return a.Node == node })
+	i := slices.IndexFunc(f.open, func(a claim.AskSuccessor) bool { return a.Node == node })
 	if i < 0 {
 		return errors.New(node + " was not asked")
 	}
@@ -105,9 +105,9 @@ func (s *story) tendFailsafe(e claim.Event) {
 		return
 	}
 	if renewal, is := e.(claim.Renewed); is {
-		if heirs := f.Renewed(renewal); heirs != s.heirs[s.cfg.Self.Node] {
-			s.heirs[s.cfg.Self.Node] = heirs
-			s.say("heirs: %q", heirs)
+		if successors := f.Renewed(renewal); successors != s.successors[s.cfg.Self.Node] {
+			s.successors[s.cfg.Self.Node] = successors
+			s.say("heirs: %q", successors)
 		}
 	}
 	v := f.View(s.now)

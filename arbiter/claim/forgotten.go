@@ -5,30 +5,30 @@ import "time"
 // A ledger that was put back to a snapshot may show a group as free while its holder renews by this
 // node's promises. The sign is a request that quotes a beat which the record lacks.
 
-// quotedBeat is the beat in the newest request of a holder that got this node's promise.
-type quotedBeat struct {
-	beat        uint64
+// quotedRenewal is the beat in the newest request of a holder that got this node's promise.
+type quotedRenewal struct {
+	renewals    uint64
 	first, last time.Duration // of the promises for that beat
 }
 
 // notePromise records a promise, even before this process has seen a record.
 func (s *Shared) notePromise(now time.Duration, req PromiseRequest) {
 	q, known := s.quoted[req.Boot.Node]
-	if !known || q.beat != req.Beat {
-		q = quotedBeat{beat: req.Beat, first: now}
+	if !known || q.renewals != req.Renewals {
+		q = quotedRenewal{renewals: req.Renewals, first: now}
 	}
 	if s.quoted == nil {
-		s.quoted = map[string]quotedBeat{}
+		s.quoted = map[string]quotedRenewal{}
 	}
 	q.last = now
 	s.quoted[req.Boot.Node] = q
 }
 
-// lostBeat reports whether the ledger has lost the beat that a request quotes. A record that merely
+// lostRenewal reports whether the ledger has lost the beat that a request quotes. A record that merely
 // lags would have it after a proposal that was sent a lease later.
-func (s *Shared) lostBeat(req PromiseRequest, ttl time.Duration) bool {
+func (s *Shared) lostRenewal(req PromiseRequest, ttl time.Duration) bool {
 	q := s.quoted[req.Boot.Node]
-	return q.beat == req.Beat && s.Pulses[req.Boot.Node].Node.Beat < req.Beat && s.Outage.sent > q.first+ttl
+	return q.renewals == req.Renewals && s.Pulses[req.Boot.Node].Node.Renewals < req.Renewals && s.Outage.sent > q.first+ttl
 }
 
 // forgottenUntil is when this node's promises have run out to all holders whose beat the record
@@ -38,7 +38,7 @@ func (f *facts) forgottenUntil() (until time.Duration) {
 		return 0
 	}
 	for node, q := range f.cfg.Shared.quoted {
-		if f.promises()[node].Node.Beat < q.beat {
+		if f.promises()[node].Node.Renewals < q.renewals {
 			until = max(until, q.last+f.takeover(node))
 		}
 	}

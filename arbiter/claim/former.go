@@ -70,15 +70,15 @@ func (m *Machine) succeed(was, is arbiter.Group) {
 	}
 	m.service = unclean
 	if is.Holder.IsZero() { // the epoch is that of the former daemon, and the demote hook is told of it
-		m.tenure.epoch = is.Epoch
+		m.lease.epoch = is.Epoch
 	}
 }
 
 // Succession is what a node's [Session] knows of former daemons of the node.
 type Succession struct {
-	// Alone says that none of them runs in this network namespace any more, and nothing that they
+	// Exclusive says that none of them runs in this network namespace any more, and nothing that they
 	// started and had not finished.
-	Alone bool
+	Exclusive bool
 	// Groups are those that this node may hold by its file, with their addresses.
 	Groups map[string]string
 }
@@ -88,7 +88,7 @@ type Succession struct {
 // peer takes the machine for dead.
 func (s *Session) mustWatch() bool {
 	n := s.former()
-	if n.Boot != s.self && !(s.Alone && s.self.Follows(n.Boot)) {
+	if n.Boot != s.self && !(s.Exclusive && s.self.Follows(n.Boot)) {
 		return s.rec.Involves(n.Boot)
 	}
 	// Below, a lease is waited for that may have been as long as the ledger says now.
@@ -112,7 +112,7 @@ func (s *Session) mayBeElsewhere() bool {
 // in this network namespace is swept. In another one it is silent when the lease is over, which a
 // former boot can't have renewed since this one was registered.
 func (s *Session) left() []string {
-	if !s.Alone || !s.registered || s.former().Boot != s.self {
+	if !s.Exclusive || !s.registered || s.former().Boot != s.self {
 		return nil
 	}
 	return slices.DeleteFunc(s.rec.LeftTo(s.self, s.Groups), func(name string) bool {

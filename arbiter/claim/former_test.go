@@ -18,17 +18,17 @@ func (s *story) aboutFormer(w []string) error {
 	}
 	switch w[0] {
 	case "life":
-		if s.lives == nil {
-			s.lives = map[string]string{}
+		if s.runIDs == nil {
+			s.runIDs = map[string]string{}
 		}
-		s.lives[w[1]] = w[2]
+		s.runIDs[w[1]] = w[2]
 		if s.machine != nil && s.cfg.Self.Node == w[1] { // its next daemon
 			s.cfg.Self = s.boot(w[1])
 			return s.restart(nil)
 		}
 	case "alone", "beside":
 		s.session = claim.NewSession(s.cfg.Self, "", ttl, margin)
-		s.session.Alone, s.session.Groups = w[0] == "alone", map[string]string{}
+		s.session.Exclusive, s.session.Groups = w[0] == "alone", map[string]string{}
 		for _, group := range w[1:] {
 			name, addresses, _ := strings.Cut(group, "=")
 			s.session.Groups[name] = arbiter.Addresses(strings.Split(addresses, ",")...)

@@ -9,15 +9,15 @@ import "time"
 // offReport is a device's report that a node is off. It applies to one silence of that node, after one
 // outage.
 type offReport struct {
-	beat    uint64
-	outage  time.Duration // when it ended
-	refuted bool          // the early fence has failed
+	renewals uint64
+	outage   time.Duration // when it ended
+	refuted  bool          // the early fence has failed
 }
 
 // currentReport returns the report about a node, if there is one that still applies.
 func (s *Shared) currentReport(node string) (offReport, bool) {
 	r, found := s.offReports[node]
-	return r, found && r.beat == s.Pulses[node].Node.Beat && r.outage == s.Outage.endedAt
+	return r, found && r.renewals == s.Pulses[node].Node.Renewals && r.outage == s.Outage.endedAt
 }
 
 // WantsPowerRead reports whether a report of off would end the wait for a node.
@@ -27,11 +27,11 @@ func (s *Shared) WantsPowerRead(now time.Duration, node string, ttl, margin time
 }
 
 // NoteOff takes a device's report that a node is off. The reading began after the given beat.
-func (s *Shared) NoteOff(node string, beat uint64) {
+func (s *Shared) NoteOff(node string, renewals uint64) {
 	if s.offReports == nil {
 		s.offReports = map[string]offReport{}
 	}
-	s.offReports[node] = offReport{beat: beat, outage: s.Outage.endedAt}
+	s.offReports[node] = offReport{renewals: renewals, outage: s.Outage.endedAt}
 }
 
 // refuteOff makes a node wait out the rest of its time.

@@ -67,17 +67,17 @@ func (g *grip) extends(now time.Duration, p Permit, cfg *Config) bool {
 		return false
 	}
 	if cfg.Protection == arbiter.ProtectVRRP {
-		return now >= g.nextBeat(cfg)
+		return now >= g.nextRenewal(cfg)
 	}
 	return p.until > g.boundTo || p.addresses != g.bound
 }
 
-// nextBeat is when a group without a ledger extends its permit: at the same instants as all others
+// nextRenewal is when a group without a ledger extends its permit: at the same instants as all others
 // of the node, as with a ledger, since to tell the kernel of many costs little more than of one.
-func (g *grip) nextBeat(cfg *Config) time.Duration {
-	beat := Beat(cfg.TTL)
+func (g *grip) nextRenewal(cfg *Config) time.Duration {
+	renewal := RenewInterval(cfg.TTL)
 	bound := g.boundTo + cfg.Margin - cfg.TTL
-	return bound.Truncate(beat) + beat
+	return bound.Truncate(renewal) + renewal
 }
 
 // Grip is what this node has of the group, for a [Need]: whether it has a permit, whether anything

@@ -1,7 +1,7 @@
 // Package claim is the safety rule: what this node may do about one group, and the [Permit].
 //
 // A [Machine] keeps facts: what the ledger says and since when it stood still (facts.go), what is up
-// here (grip.go), until when the lease runs (tenure.go), what is under way. Events change facts; then
+// here (grip.go), until when the lease runs (lease.go), what is under way. Events change facts; then
 // one ordered switch (rule.go) says what to do. The order is the policy: losing comes before handing
 // back, before keeping, before getting. A [Session] does the same for the node's one registration and
 // beat.
@@ -91,14 +91,14 @@ type Machine struct {
 	facts
 	grip
 
-	want      bool
-	why       reason // why not, when not wanted
-	tenure    tenure
-	addresses addresses
-	pursuit   pursuit
-	strangers strangers
-	failed    lastErrors
-	inspected Inspected
+	want             bool
+	why              reason // why not, when not wanted
+	lease            lease
+	addresses        addresses
+	fenceAttempt     fenceAttempt
+	addressConflicts addressConflicts
+	failed           lastErrors
+	inspected        Inspected
 
 	proposing bool          // a proposal is under way
 	retryAt   time.Duration // when the next one may be made
@@ -117,10 +117,10 @@ func New(cfg Config) *Machine {
 	}
 	if in := cfg.Inherited; in != nil {
 		m.group, m.bound = arbiter.Group{Epoch: in.Epoch, Holder: cfg.Self, Addresses: in.Addresses}, in.Addresses
-		m.tenure.epoch, m.tenure.until, m.boundTo = in.Epoch, in.Deadline, in.Deadline-cfg.Margin
+		m.lease.epoch, m.lease.until, m.boundTo = in.Epoch, in.Deadline, in.Deadline-cfg.Margin
 		m.up, m.service = true, promoted
 	} else if cfg.Abandoned > 0 {
-		m.service, m.tenure.epoch = unclean, cfg.Abandoned
+		m.service, m.lease.epoch = unclean, cfg.Abandoned
 	}
 	m.addresses.note(&m.facts)
 	return m
@@ -134,7 +134,7 @@ func (m *Machine) Step(now time.Duration, e Event) []Action {
 	m.now = now
 	out := m.learn(now, e)
 	m.selfGrant(now)
-	m.strangers.watch(now, m.up && now < m.boundTo, m.cfg.Jitter)
+	m.addressConflicts.watch(now, m.up && now < m.boundTo, m.cfg.Jitter)
 	for {
 		a, why := m.decide(now)
 		m.reason = why
@@ -156,7 +156,7 @@ func (m *Machine) learn(now time.Duration, e Event) []Action {
 	case Seen:
 		m.observe(now, e.Record)
 	case Renewed:
-		if now-max(m.agreedAt, m.born) > 2*Beat(m.cfg.TTL) { // what others told us since may have waited here
+		if now-max(m.agreedAt, m.born) > 2*RenewInterval(m.cfg.TTL) { // what others told us since may have waited here
 			m.resumedAt = now
 		}
 		m.agreedAt = now
@@ -167,17 +167,17 @@ func (m *Machine) learn(now time.Duration, e Event) []Action {
 	case Wanted:
 		m.want, m.why = e.Up, e.reason(m.cfg.Protection)
 	case Foreign:
-		m.strangers.foreign = e.Until
+		m.addressConflicts.foreign = e.Until
 	case Proposed:
 		return m.proposed(now, e)
 	case Fenced:
 		m.afterFence(now, e)
 	case Answered:
-		if m.strangers.answered(now, e.Stranger, m.bound) {
+		if m.addressConflicts.answered(now, e.AddressConflict, m.bound) {
 			return []Action{Defend{m.cfg.Group}}
 		}
 	case Insisted:
-		m.strangers.insisted = e.Until
+		m.addressConflicts.insisted = e.Until
 	case Promoted:
 		m.afterPromote(now, e)
 	case Demoted:
@@ -193,7 +193,7 @@ func (m *Machine) learn(now time.Duration, e Event) []Action {
 	case Inspected:
 		m.inspected = e
 	case Served:
-		m.life = e.Life
+		m.runID = e.RunID
 	case Replicating:
 		m.failed.forgetPromotion(m.group.Epoch)
 	case GivenBack:
@@ -210,13 +210,13 @@ func (m *Machine) observe(now time.Duration, r arbiter.Record) {
 	first, before, was := !m.seen, m.rec, m.group
 	m.facts.observe(now, r)
 	if m.group.Epoch != was.Epoch || !m.mine() {
-		m.tenure.until = 0
+		m.lease.until = 0
 	}
 	if m.mine() {
-		m.tenure.epoch = m.group.Epoch
+		m.lease.epoch = m.group.Epoch
 	}
 	if m.group.Suspect != was.Suspect {
-		m.pursuit.retryAt, m.pursuit.misses = 0, 0
+		m.fenceAttempt.retryAt, m.fenceAttempt.misses = 0, 0
 	}
 	switch {
 	case !first:
@@ -225,10 +225,10 @@ func (m *Machine) observe(now time.Duration, r arbiter.Record) {
 		if m.service == demoted { // an abandoned one is being demoted already
 			m.service = unclean
 		}
-		m.tenure.abandon("solevip was restarted")
+		m.lease.abandon("solevip was restarted")
 	}
-	if m.group.Next != m.tenure.refused {
-		m.tenure.refused = ""
+	if m.group.Next != m.lease.refused {
+		m.lease.refused = ""
 	}
 	m.addresses.note(&m.facts)
 }
@@ -251,8 +251,8 @@ func (f *facts) follows() bool {
 func (m *Machine) renew(sent time.Duration, at arbiter.Record) {
 	g := at.Groups[m.cfg.Group]
 	if m.mine() && g.Holder == m.cfg.Self && g.Epoch == m.group.Epoch {
-		m.tenure.until = max(m.tenure.until, sent+m.cfg.TTL)
-		m.tenure.byPromises = false
+		m.lease.until = max(m.lease.until, sent+m.cfg.TTL)
+		m.lease.byPromises = false
 	}
 	if !m.addresses.renewed {
 		m.addresses.renewed = true
@@ -266,10 +266,10 @@ func (m *Machine) selfGrant(now time.Duration) {
 		return
 	}
 	if m.want && !m.mine() && !m.up && m.service == demoted && now >= m.takeAt {
-		m.tenure.epoch++
-		m.group = arbiter.Group{Epoch: m.tenure.epoch, Holder: m.cfg.Self}
+		m.lease.epoch++
+		m.group = arbiter.Group{Epoch: m.lease.epoch, Holder: m.cfg.Self}
 	}
-	m.tenure.until = now + m.cfg.TTL
+	m.lease.until = now + m.cfg.TTL
 }
 
 // Pauses between attempts, where nothing else says when to try again.
@@ -292,7 +292,7 @@ func (m *Machine) proposed(now time.Duration, e Proposed) []Action {
 	if e.Record.Index > 0 {
 		m.observe(now, e.Record)
 	}
-	m.pursuit.answered(e)
+	m.fenceAttempt.answered(e)
 	if e.Err != nil {
 		m.retryAt = now + retryPause
 		return nil
@@ -301,7 +301,7 @@ func (m *Machine) proposed(now time.Duration, e Proposed) []Action {
 	case arbiter.Take:
 		m.renew(e.Sent, e.Record)
 	case arbiter.Release:
-		if !c.Dirty && c.Epoch == m.tenure.epoch { // and not as the suspect of somebody else's epoch
+		if !c.Dirty && c.Epoch == m.lease.epoch { // and not as the suspect of somebody else's epoch
 			return []Action{Farewell{c.Epoch}}
 		}
 	}
@@ -309,18 +309,18 @@ func (m *Machine) proposed(now time.Duration, e Proposed) []Action {
 }
 
 func (m *Machine) afterFence(now time.Duration, e Fenced) {
-	if m.pursuit.ifOff && !e.Off { // this is no failure: the real attempt follows after the wait
-		m.pursuit.running, m.pursuit.calledOff = false, false
+	if m.fenceAttempt.ifOff && !e.Off { // this is no failure: the real attempt follows after the wait
+		m.fenceAttempt.running, m.fenceAttempt.calledOff = false, false
 		m.cfg.Shared.refuteOff(e.Suspect.Node)
 		return
 	}
-	m.pursuit.noteMiss(now, &m.facts, e)
-	m.pursuit.ended(now, e)
-	if why := m.pursuit.yields(now, &m.facts, e); why != "" {
-		m.tenure.leaving, m.trouble = m.tenure.epoch, trouble{what: why}
+	m.fenceAttempt.noteMiss(now, &m.facts, e)
+	m.fenceAttempt.ended(now, e)
+	if why := m.fenceAttempt.yields(now, &m.facts, e); why != "" {
+		m.lease.leaving, m.trouble = m.lease.epoch, trouble{what: why}
 		// Each of the others has its turn. If nobody takes the group, it is ours again by the next
 		// attempt.
-		m.takeAt = max(m.pursuit.retryAt, now+time.Duration(len(m.cfg.Peers))*Beat(m.cfg.TTL))
+		m.takeAt = max(m.fenceAttempt.retryAt, now+time.Duration(len(m.cfg.Peers))*RenewInterval(m.cfg.TTL))
 	}
 }
 
@@ -328,16 +328,16 @@ func (m *Machine) afterPromote(now time.Duration, e Promoted) {
 	switch _, interrupted := errors.AsType[problem.Interrupted](e.Err); {
 	case e.Err == nil || m.cancelled:
 	case interrupted: // only the release names it
-		m.failed.start.newest, m.failed.start.epoch = e.failure(), m.tenure.epoch
+		m.failed.start.newest, m.failed.start.epoch = e.failure(), m.lease.epoch
 	default:
-		m.failed.start.note(now, m.tenure.epoch, e.failure())
+		m.failed.start.note(now, m.lease.epoch, e.failure())
 	}
 	m.cancelled = false
 	if e.Err == nil {
 		m.service = promoted
 		return
 	}
-	m.service, m.tenure.leaving, m.trouble = unclean, m.tenure.epoch, e.trouble()
+	m.service, m.lease.leaving, m.trouble = unclean, m.lease.epoch, e.trouble()
 	m.fail(now)
 }
 
@@ -345,7 +345,7 @@ func (m *Machine) afterDemote(now time.Duration, e Demoted) {
 	err := e.Err
 	if e.Kept {
 		m.service, m.trouble = promoted, trouble{what: "the switchover to " + cmp.Or(m.group.Next, "another node") + " was cancelled: " + err.Error()}
-		m.tenure.stay(m.group.Next)
+		m.lease.stay(m.group.Next)
 		return
 	}
 	if err == nil && e.Remains {
@@ -365,7 +365,7 @@ func (m *Machine) afterDemote(now time.Duration, e Demoted) {
 	}
 	m.service, m.demoteAt, m.trouble = unclean, now+DemotePause, e.trouble()
 	m.failedDemote = e
-	m.failed.demote.note(now, m.tenure.epoch, e.failure())
+	m.failed.demote.note(now, m.lease.epoch, e.failure())
 	m.fail(now)
 }
 
@@ -384,8 +384,8 @@ func (m *Machine) afterBind(now time.Duration, e Bound) []Action {
 		m.bindAt, m.trouble = now+retryPause, kernelTrouble(e.Err)
 		m.binds++
 		if m.binds >= maxBinds && now >= m.boundTo {
-			m.tenure.leaving = m.tenure.epoch
-			m.failed.start.note(now, m.tenure.epoch, failureOf(problem.StepBind, e.Err))
+			m.lease.leaving = m.lease.epoch
+			m.failed.start.note(now, m.lease.epoch, failureOf(problem.StepBind, e.Err))
 			m.fail(now)
 		}
 		return nil
@@ -403,7 +403,7 @@ func (m *Machine) afterUnbind(now time.Duration, err error) {
 	m.unbinding = false
 	if err != nil {
 		m.unbindAt, m.trouble = now+retryPause, kernelTrouble(err)
-		m.failed.unbind.note(now, m.tenure.epoch, failureOf(problem.StepUnbind, err))
+		m.failed.unbind.note(now, m.lease.epoch, failureOf(problem.StepUnbind, err))
 		return
 	}
 	m.failed.unbound()
@@ -423,7 +423,7 @@ func (m *Machine) fail(now time.Duration) {
 // owns reports whether the newest epoch is ours and to be kept, and the lease that says so still
 // runs.
 func (m *Machine) owns(now time.Duration) bool {
-	return m.want && m.mine() && m.tenure.leaving != m.group.Epoch && now < m.tenure.until-m.cfg.Margin
+	return m.want && m.mine() && m.lease.leaving != m.group.Epoch && now < m.lease.until-m.cfg.Margin
 }
 
 // mayPropose reports whether a proposal may be made: one at a time.
@@ -431,19 +431,19 @@ func (m *Machine) mayPropose(now time.Duration) bool { return !m.proposing && no
 
 // Wake is when the machine wants to be [Ticked] next, if nothing happens before.
 func (m *Machine) Wake() (time.Duration, bool) {
-	beat, silentAt := Beat(m.cfg.TTL), m.silentAt()
+	renewal, silentAt := RenewInterval(m.cfg.TTL), m.silentAt()
 	at := append(make([]time.Duration, 0, 32), // with room for the rest, it stays on the stack
-		m.tenure.until-m.cfg.Margin, silentAt, m.retryAt, m.takeAt, m.pursuit.retryAt, m.bindAt, m.unbindAt, m.demoteAt, m.heldBack, m.strangers.foreign,
-		m.releasesUntil(), m.heardBy(), m.reconnectedBy(), m.shotBy, m.keptUntil(), m.forgottenUntil(),
+		m.lease.until-m.cfg.Margin, silentAt, m.retryAt, m.takeAt, m.fenceAttempt.retryAt, m.bindAt, m.unbindAt, m.demoteAt, m.heldBack, m.addressConflicts.foreign,
+		m.releasesUntil(), m.heardBy(), m.reconnectedBy(), m.powerOffBy, m.keptUntil(), m.forgottenUntil(),
 	)
 	if node := m.from.Suspect.Node; node != "" {
 		at = append(at, m.expiresAt(node))
 	}
 	if m.cfg.Asks {
-		at = append(at, m.strangers.listensAt()...)
+		at = append(at, m.addressConflicts.listensAt()...)
 	}
 	for i := range max(len(m.cfg.Outrank), len(m.cfg.Priority)-1) {
-		turn := time.Duration(i+1) * beat
+		turn := time.Duration(i+1) * renewal
 		if at = append(at, silentAt+turn); m.from.Holder.IsZero() {
 			at = append(at, m.stillSince+turn)
 		}
@@ -452,7 +452,7 @@ func (m *Machine) Wake() (time.Duration, bool) {
 		at = append(at, p.SilentAt(m.cfg.TTL, m.cfg.Margin))
 	}
 	if m.cfg.Protection == arbiter.ProtectVRRP {
-		at = append(at[:0], m.takeAt, m.bindAt, m.unbindAt, m.demoteAt, m.nextBeat(&m.cfg))
+		at = append(at[:0], m.takeAt, m.bindAt, m.unbindAt, m.demoteAt, m.nextRenewal(&m.cfg))
 	}
 	at = append(at, m.born+Takeover(m.cfg.TTL, m.cfg.Margin))
 	if assumed, may := m.assumes(); may {

@@ -21,7 +21,7 @@ func TestRegistrationIsStaleOnceTheOtherTook(t *testing.T) {
 		return next
 	}
 	r := apply(arbiter.Record{}, arbiter.Register{Boot: first})
-	late := arbiter.Register{Boot: second, Seen: r.Nodes["b"].Beat}
+	late := arbiter.Register{Boot: second, Seen: r.Nodes["b"].Renewals}
 	r = apply(r, arbiter.Take{Group: "g", Boot: first, Protection: arbiter.ProtectFence, Seen: arbiter.See(r, "g")})
 	after, err := arbiter.Apply(r, late)
 	if arbiter.RefusedAs(err) != arbiter.Stale || after.Groups["g"].Holder != first {

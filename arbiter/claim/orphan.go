@@ -13,13 +13,13 @@ import (
 // here. They are orders whose answer was lost, and intents of an epoch that is over, of a former
 // process, or for a group that the file has no more. A report renews nothing: when it is agreed, it
 // is no [Renewed].
-func (s *Session) Forgotten(now time.Duration, pursued func(arbiter.Fence) bool) []arbiter.Report {
+func (s *Session) Forgotten(now time.Duration, isFencing func(arbiter.Fence) bool) []arbiter.Report {
 	if now < s.closeAt || s.rec.Outdated() || !s.rec.Current(s.self) {
 		return nil
 	}
 	var out []arbiter.Report
 	for _, f := range s.rec.Fences {
-		if f.State != arbiter.FenceOpen || f.By != s.self || pursued(f) {
+		if f.State != arbiter.FenceOpen || f.By != s.self || isFencing(f) {
 			continue
 		}
 		why := "fencing was interrupted before it had a result, as when the fencing node restarts or loses the lease"
@@ -29,13 +29,13 @@ func (s *Session) Forgotten(now time.Duration, pursued func(arbiter.Fence) bool)
 			why = "the result of the power cycle could not be recorded in the ledger in time"
 		}
 		out = append(out, arbiter.Report{Boot: s.self, Target: f.Target, Group: f.Group, Epoch: f.Epoch, Outcome: "unknown", Detail: why})
-		s.closeAt = now + Beat(s.ttl) // by then there is an answer, or none will come
+		s.closeAt = now + RenewInterval(s.ttl) // by then there is an answer, or none will come
 	}
 	return out
 }
 
-// Pursues reports whether this machine goes on with an open fence of this boot for its group.
-func (m *Machine) Pursues(open arbiter.Fence) bool {
+// IsFencing reports whether this machine goes on with an open fence of this boot for its group.
+func (m *Machine) IsFencing(open arbiter.Fence) bool {
 	current := m.mine() && open.Epoch == m.group.Epoch && open.Target == m.group.Suspect
-	return current || m.pursuit.running || m.pursuit.proof != nil
+	return current || m.fenceAttempt.running || m.fenceAttempt.proof != nil
 }

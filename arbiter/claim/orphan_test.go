@@ -13,7 +13,7 @@ func TestForgottenFencesAreClosed(t *testing.T) {
 	b, c, d := arbiter.Boot{Node: "b"}, arbiter.Boot{Node: "c"}, arbiter.Boot{Node: "d"}
 	s := claim.NewSession(us, "", ttl, margin)
 	s.Step(0, claim.Seen{Record: arbiter.Record{
-		Version: arbiter.Version, Index: 1, Nodes: map[string]arbiter.Node{"a": {Boot: us, Beat: 1}},
+		Version: arbiter.Version, Index: 1, Nodes: map[string]arbiter.Node{"a": {Boot: us, Renewals: 1}},
 		Fences: []arbiter.Fence{
 			{Target: d, By: us, State: arbiter.FenceFailed, Group: "g"},
 			{Target: b, By: us, State: arbiter.FenceOpen, Group: "g", Epoch: 3},
@@ -29,10 +29,10 @@ func TestForgottenFencesAreClosed(t *testing.T) {
 	if got := s.Forgotten(0, onlyOrders); len(got) != 1 || got[0].Target != b || got[0].Epoch != 3 {
 		t.Errorf("closes %v, not the fence of b", got)
 	}
-	if got := s.Forgotten(claim.Beat(ttl)/2, onlyOrders); len(got) != 0 {
+	if got := s.Forgotten(claim.RenewInterval(ttl)/2, onlyOrders); len(got) != 0 {
 		t.Errorf("asks again before there can be an answer: %v", got)
 	}
-	if got := s.Forgotten(claim.Beat(ttl), onlyOrders); len(got) != 1 {
+	if got := s.Forgotten(claim.RenewInterval(ttl), onlyOrders); len(got) != 1 {
 		t.Errorf("gives up: %v", got)
 	}
 }

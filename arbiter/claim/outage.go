@@ -38,7 +38,7 @@ func (o *Outage) Agreed(now, sent, ttl time.Duration, c Connection) {
 	// An election after a holder's crash is none of these, so it delays no failover.
 	started := !o.agreed // this process can't know how long the ledger has been back
 	outlasted := now-o.sent > ttl
-	cutOff := c.Losses != o.losses && now-o.sent > Beat(ttl)*3/2
+	cutOff := c.Losses != o.losses && now-o.sent > RenewInterval(ttl)*3/2
 	if started || outlasted || cutOff {
 		o.endedAt, o.reconnect = now, c.Reconnect
 	}
@@ -54,7 +54,7 @@ func (o *Outage) Agreed(now, sent, ttl time.Duration, c Connection) {
 // since the outage: if that one falls silent again, it gets no more time than usual.
 func (o Outage) HeardBy(p Pulse, ttl, margin time.Duration) (by time.Duration) {
 	if o.reconnect > 0 && p.At <= o.endedAt {
-		by = o.endedAt + o.reconnect + Beat(max(ttl, p.Node.TTL())) + margin
+		by = o.endedAt + o.reconnect + RenewInterval(max(ttl, p.Node.TTL())) + margin
 	}
 	if o.grace > 0 && p.At <= o.graceFrom {
 		by = max(by, o.graceFrom+o.grace)
@@ -64,10 +64,12 @@ func (o Outage) HeardBy(p Pulse, ttl, margin time.Duration) (by time.Duration) {
 
 // workedUntil reports whether the ledger is known to have worked until a beat before an instant. A
 // proposal that rests on a silence needs that, or it could be the first thing agreed after an outage.
-func (o Outage) workedUntil(at, ttl time.Duration) bool { return !o.agreed || o.sent >= at-Beat(ttl) }
+func (o Outage) workedUntil(at, ttl time.Duration) bool {
+	return !o.agreed || o.sent >= at-RenewInterval(ttl)
+}
 
 // Away reports whether a record that arrived at an instant may have been old, because this node was
 // without the ledger or had only just come back. The instant must be recent.
 func (o Outage) Away(at, ttl time.Duration) bool {
-	return !o.agreed || at-o.sent > ttl || at <= o.endedAt+Beat(ttl)/4
+	return !o.agreed || at-o.sent > ttl || at <= o.endedAt+RenewInterval(ttl)/4
 }

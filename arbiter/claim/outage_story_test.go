@@ -26,7 +26,7 @@ func (s *story) aboutOutages(w []string) (err error) {
 	case "reloaded":
 		s.link.shared.Outage.Reloaded = true
 	case "reads-off":
-		s.link.shared.NoteOff(w[1], s.link.shared.Pulses[w[1]].Node.Beat)
+		s.link.shared.NoteOff(w[1], s.link.shared.Pulses[w[1]].Node.Renewals)
 	case "cut-off":
 		s.link.Losses++
 	default:

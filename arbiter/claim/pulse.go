@@ -9,8 +9,8 @@ import (
 // driftPercent is by how much the rates of two machines' clocks may differ (docs/safety.md).
 const driftPercent = 1
 
-// Beat is how long a node waits between two beats.
-func Beat(ttl time.Duration) time.Duration { return ttl / 4 }
+// RenewInterval is how long a node waits between two beats.
+func RenewInterval(ttl time.Duration) time.Duration { return ttl / 4 }
 
 // Takeover is how long a challenger must watch a holder stand still: the TTL as the fastest
 // allowed clock counts it, and the margin.
@@ -40,7 +40,7 @@ type Pulse struct {
 // Observe takes the node as a newer record has it. Only a beat restarts the watch: nothing else
 // in a record renews a lease, so nothing else is a sign of life.
 func (p *Pulse) Observe(now time.Duration, n arbiter.Node) {
-	if p.beats(n) {
+	if p.hasRenewed(n) {
 		p.At = now
 	}
 	if p.Node.Boot != n.Boot {
@@ -52,8 +52,10 @@ func (p *Pulse) Observe(now time.Duration, n arbiter.Node) {
 	p.Node = n
 }
 
-// beats reports whether the node has beaten by a newer record.
-func (p Pulse) beats(n arbiter.Node) bool { return p.Node.Boot != n.Boot || p.Node.Beat != n.Beat }
+// hasRenewed reports whether the node has beaten by a newer record.
+func (p Pulse) hasRenewed(n arbiter.Node) bool {
+	return p.Node.Boot != n.Boot || p.Node.Renewals != n.Renewals
+}
 
 // SilentAt is when the node will have stood still for as long as a holder is given.
 func (p Pulse) SilentAt(ttl, margin time.Duration) time.Duration {
@@ -76,7 +78,7 @@ func (p Pulses) observe(now time.Duration, r arbiter.Record, shared *Shared) (re
 		if known && seen.Node == n {
 			continue
 		}
-		renewed = renewed || seen.beats(n)
+		renewed = renewed || seen.hasRenewed(n)
 		seen.Observe(shared.seenAt(now, r, name), n)
 		p[name] = seen
 	}

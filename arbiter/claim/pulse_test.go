@@ -8,8 +8,8 @@ import (
 	"github.com/solevip/solevip/arbiter/claim"
 )
 
-func TestOnlyABeatRestartsTheWatch(t *testing.T) {
-	first := arbiter.Node{Boot: arbiter.Boot{Node: "a", Kernel: "k1", Incarnation: "i1"}, Beat: 7, Barred: true}
+func TestOnlyARenewalRestartsTheWatch(t *testing.T) {
+	first := arbiter.Node{Boot: arbiter.Boot{Node: "a", Kernel: "k1", Incarnation: "i1"}, Renewals: 7, Barred: true}
 	for _, row := range []struct {
 		name   string
 		change func(*arbiter.Node)
@@ -18,8 +18,8 @@ func TestOnlyABeatRestartsTheWatch(t *testing.T) {
 		{"nothing changed", func(*arbiter.Node) {}, claim.Pulse{At: 1, Began: 1}},
 		{"it was unfenced", func(n *arbiter.Node) { n.Barred = false }, claim.Pulse{At: 1, Began: 1}},
 		{"it was declared dead", func(n *arbiter.Node) { n.Fenced = true }, claim.Pulse{At: 1, Began: 1, FencedAt: 2}},
-		{"it beat", func(n *arbiter.Node) { n.Beat++ }, claim.Pulse{At: 2, Began: 1}},
-		{"it came back", func(n *arbiter.Node) { n.Boot.Kernel, n.Beat = "k2", 8 }, claim.Pulse{At: 2, Began: 2}},
+		{"it beat", func(n *arbiter.Node) { n.Renewals++ }, claim.Pulse{At: 2, Began: 1}},
+		{"it came back", func(n *arbiter.Node) { n.Boot.Kernel, n.Renewals = "k2", 8 }, claim.Pulse{At: 2, Began: 2}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			row.is.Node = first

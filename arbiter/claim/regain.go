@@ -16,7 +16,7 @@ func CheckSameLedger(self arbiter.Boot, known, read arbiter.Record) error {
 		return errors.New("that ledger was restored or moved")
 	case !read.Current(self):
 		return fmt.Errorf("that ledger doesn't know this boot of %s", self.Node)
-	case read.Nodes[self.Node].Beat < known.Nodes[self.Node].Beat:
+	case read.Nodes[self.Node].Renewals < known.Nodes[self.Node].Renewals:
 		return fmt.Errorf("that ledger lacks the last lease renewal of %s", self.Node)
 	}
 	for name, was := range known.Groups {

@@ -12,7 +12,7 @@ func TestCheckSameLedger(t *testing.T) {
 	later := arbiter.Boot{Node: "db1", Kernel: "k2", Incarnation: "i1"}
 	known := func() arbiter.Record {
 		return arbiter.Record{
-			Nodes:  map[string]arbiter.Node{"db1": {Boot: self, Beat: 7}},
+			Nodes:  map[string]arbiter.Node{"db1": {Boot: self, Renewals: 7}},
 			Groups: map[string]arbiter.Group{"db": {Epoch: 3, Holder: self}, "web": {Epoch: 1}},
 		}
 	}
@@ -24,14 +24,14 @@ func TestCheckSameLedger(t *testing.T) {
 		read change
 		want string // "" if it is the same ledger
 	}{
-		{"a lost renewal was agreed", node(arbiter.Node{Boot: self, Beat: 8}), ""},
+		{"a lost renewal was agreed", node(arbiter.Node{Boot: self, Renewals: 8}), ""},
 		{"another group has moved", group("web", arbiter.Group{Epoch: 2}), ""},
 		{"an empty ledger", func(r *arbiter.Record) { *r = arbiter.Record{} }, "doesn't know this boot"},
-		{"a backup", node(arbiter.Node{Boot: self, Beat: 6}), "lacks the last lease renewal"},
+		{"a backup", node(arbiter.Node{Boot: self, Renewals: 6}), "lacks the last lease renewal"},
 		{"an import", func(r *arbiter.Record) { r.Origin.ID = "new" }, "restored or moved"},
 		{"a restore", group("web", arbiter.Group{Epoch: 1<<32 + 1}), "restored or moved"},
-		{"a clone has registered", node(arbiter.Node{Boot: later, Beat: 9}), "doesn't know this boot"},
-		{"the node was fenced", node(arbiter.Node{Boot: self, Beat: 7, Fenced: true}), "doesn't know this boot"},
+		{"a clone has registered", node(arbiter.Node{Boot: later, Renewals: 9}), "doesn't know this boot"},
+		{"the node was fenced", node(arbiter.Node{Boot: self, Renewals: 7, Fenced: true}), "doesn't know this boot"},
 		{"the group was taken", group("db", arbiter.Group{Epoch: 4, Suspect: self}), "doesn't hold db"},
 	} {
 		read := known()

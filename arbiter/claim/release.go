@@ -10,7 +10,7 @@ import (
 
 // leaves reports whether this epoch is being given up, or should be.
 func (m *Machine) leaves() bool {
-	return !m.want || m.awaitsUpgrade() || m.tenure.leaving == m.group.Epoch || m.addresses.elsewhere(&m.facts) ||
+	return !m.want || m.awaitsUpgrade() || m.lease.leaving == m.group.Epoch || m.addresses.elsewhere(&m.facts) ||
 		m.lacksData() != ""
 }
 
@@ -23,8 +23,8 @@ func (m *Machine) awaitsUpgrade() bool {
 // leave begins to give the epoch up when the group is to move and its new node is alive.
 func (m *Machine) leave(now time.Duration) {
 	next := m.group.Next
-	if m.mine() && next != "" && next != m.cfg.Self.Node && next != m.tenure.refused && m.alive(next, now) && !m.movesInVain() {
-		m.tenure.move(next)
+	if m.mine() && next != "" && next != m.cfg.Self.Node && next != m.lease.refused && m.alive(next, now) && !m.movesInVain() {
+		m.lease.move(next)
 	}
 }
 
@@ -32,23 +32,23 @@ func (m *Machine) leave(now time.Duration) {
 // no shot under way whose right ends with the epoch.
 func (m *Machine) mustRelease() bool {
 	switch {
-	case m.pursuit.running || m.up || m.binding || m.service != demoted && m.service != unclean:
+	case m.fenceAttempt.running || m.up || m.binding || m.service != demoted && m.service != unclean:
 		return false
 	case (m.group.Suspect == m.cfg.Self || m.underFormerName()) && !m.cfg.Self.IsZero():
 		return m.service == demoted && !m.leavesOpen() // a failed demote is never reported as released
 	}
-	return m.mine() && (m.leaves() || m.tenure.dropped == m.group.Epoch)
+	return m.mine() && (m.leaves() || m.lease.dropped == m.group.Epoch)
 }
 
 // unbind takes the addresses down. If the permit was lost, that ends the epoch.
 func (m *Machine) unbind(now time.Duration) Action {
 	if _, may := m.permit(now); may {
-		m.tenure.drop(m.whyLost(now))
+		m.lease.drop(m.whyLost(now))
 	} else {
-		m.tenure.abandon(m.whyLost(now))
+		m.lease.abandon(m.whyLost(now))
 	}
 	m.unbinding = true
-	return Unbind{m.tenure.epoch}
+	return Unbind{m.lease.epoch}
 }
 
 // release offers the epoch back. From then on it never gets a permit again, whatever the answer:
@@ -59,7 +59,7 @@ func (m *Machine) release() Action {
 		return Farewell{m.group.Epoch}
 	}
 	if m.mine() {
-		m.tenure.abandon(m.whyLost(m.now))
+		m.lease.abandon(m.whyLost(m.now))
 	}
 	r := arbiter.Release{Group: m.cfg.Group, Boot: m.cfg.Self, Epoch: m.group.Epoch, Dirty: m.service == unclean || m.leavesOpen()}
 	if m.underFormerName() {
@@ -70,14 +70,14 @@ func (m *Machine) release() Action {
 
 // explained adds to a release what people want to know.
 func (m *Machine) explained(r arbiter.Release) arbiter.Release {
-	why, unclean := m.tenure.why, ""
+	why, unclean := m.lease.why, ""
 	if start := m.failed.start; start.epoch == r.Epoch && !start.newest.IsZero() {
 		why = start.newest.Past()
 	}
 	if r.Dirty {
 		unclean = m.whyUnclean()
 	}
-	r.Why, r.Unclean, r.MovedTo = arbiter.Brief(why), arbiter.Brief(unclean), m.tenure.movedTo(r.Epoch)
+	r.Why, r.Unclean, r.MovedTo = arbiter.Brief(why), arbiter.Brief(unclean), m.lease.movedTo(r.Epoch)
 	return r
 }
 
@@ -98,19 +98,19 @@ func (m *Machine) whyLost(now time.Duration) string {
 		return m.why.String()
 	case m.awaitsUpgrade():
 		return arbiter.WhyOutdated
-	case m.tenure.dropped == m.group.Epoch:
-		return m.tenure.why
+	case m.lease.dropped == m.group.Epoch:
+		return m.lease.why
 	case m.lacksData() != "":
 		return m.lacksData()
-	case now >= m.tenure.until-m.cfg.Margin:
+	case now >= m.lease.until-m.cfg.Margin:
 		return "the lease could not be renewed in time"
 	case m.group.Next != "" && m.group.Next != m.cfg.Self.Node:
 		return "switchover to " + m.group.Next
-	case m.pursuit.running && now < m.heldBack:
+	case m.fenceAttempt.running && now < m.heldBack:
 		return m.maintenance()
-	case m.pursuit.running && m.sparesReturned(now).given():
+	case m.fenceAttempt.running && m.sparesReturned(now).given():
 		return m.sparesReturned(now).String()
-	case m.pursuit.running && m.clear():
+	case m.fenceAttempt.running && m.clear():
 		return "the previous holder is now confirmed stopped: " + string(m.group.Evidence)
 	}
 	return cmp.Or(m.trouble.what, "the cause has passed, but the demotion had already begun")

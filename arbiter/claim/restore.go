@@ -11,7 +11,7 @@ import (
 // This is the part of the [Cycler] that switches machines on again. It works from the ledger's record
 // of owed power, and for each node on its own, so that a device that hangs delays nothing else.
 
-// RestorePower makes one attempt to switch on a node whose power is owed. [Revived] answers it.
+// RestorePower makes one attempt to switch on a node whose power is owed. [PowerOnResult] answers it.
 type RestorePower struct {
 	Target arbiter.Boot
 	// Cut says which devices got a command. If it is zero, that is unknown, and all are switched on.
@@ -60,9 +60,9 @@ type restoreProgress struct {
 
 	retry    attempts
 	failures int
-	last     Revived // of the newest attempt
-	forced   bool    // a forced attempt has succeeded
-	foundOff bool    // an attempt has found a device off, and has switched it on
+	last     PowerOnResult // of the newest attempt
+	forced   bool          // a forced attempt has succeeded
+	foundOff bool          // an attempt has found a device off, and has switched it on
 
 	ended  bool
 	report arbiter.Command // what the ledger does not have yet
@@ -164,7 +164,7 @@ func (c *Cycler) restore(s Situation, node string) Action {
 		c.end(node, arbiter.CycleDropped)
 		return nil
 	case w.failures > 0 && c.runs(s, node, patience): // one device has sufficed
-		w.last = Revived{Suspect: cut.Target, On: true, Detail: "the node runs, although a device has failed"}
+		w.last = PowerOnResult{Suspect: cut.Target, On: true, Detail: "the node runs, although a device has failed"}
 		c.end(node, arbiter.CycleOn)
 		return nil
 	case !w.allowed.running || s.Now < w.retry.at || c.needsProof(s, node):
@@ -211,7 +211,7 @@ func (c *Cycler) watched(s Situation, node string) bool {
 }
 
 // restored takes the result of an attempt. The first match wins.
-func (c *Cycler) restored(now time.Duration, e Revived) {
+func (c *Cycler) restored(now time.Duration, e PowerOnResult) {
 	node := e.Suspect.Node
 	w := c.watch(node)
 	a := *w.attempt
@@ -264,7 +264,7 @@ func (c *Cycler) entry(w *powerWatch) arbiter.Command {
 	if !cut.Confirmed || w.owed.By != c.Self.Node {
 		return nil
 	}
-	return arbiter.Revive{
+	return arbiter.ReportPowerOn{
 		Boot: c.Self, Target: cut.Target, On: w.last.On, Method: w.last.Method, Detail: w.last.Detail,
 		Group: cut.Group, Epoch: cut.Epoch, Operator: cut.Operator, Reason: cut.Reason,
 	}
@@ -293,7 +293,7 @@ func (c *Cycler) reported(command arbiter.Command, refused bool) {
 // Restored returns the last attempt to switch a node on, once an operator who waits for it should get
 // an answer. That is when the power is no longer owed, when a takeover needs the node off, or after a
 // minute. The attempts go on.
-func (c *Cycler) Restored(s Situation, node string) (last Revived, answer bool) {
+func (c *Cycler) Restored(s Situation, node string) (last PowerOnResult, answer bool) {
 	w := c.track(s, node)
 	if !w.owed.Owed || w.ended {
 		return w.last, w.report == nil || !c.MayCut(s) // the history should show it, if that is possible

@@ -30,12 +30,12 @@ func (f *facts) sparesReturned(now time.Duration) reason {
 	if name := f.protectedLease(back); name != "" {
 		return becausef(problem.ReasonFormerBoot, "%s is back and holds %s, so it is not fenced", back.Node, name).ifFormerOff(back.Node)
 	}
-	for _, shot := range f.rec.Fences { // the oldest first
+	for _, fence := range f.rec.Fences { // the oldest first
 		switch {
-		case shot.State != arbiter.FenceOpen:
-		case shot.By == f.cfg.Self && shot.Target.Node == back.Node:
+		case fence.State != arbiter.FenceOpen:
+		case fence.By == f.cfg.Self && fence.Target.Node == back.Node:
 			return reason{}
-		case shot.By == back && shot.Target.Node == f.cfg.Self.Node:
+		case fence.By == back && fence.Target.Node == f.cfg.Self.Node:
 			return becausef(problem.ReasonBeingFenced, "%s is back, and is fencing this node, whose previous boot is not confirmed stopped", back.Node)
 		}
 	}

@@ -16,10 +16,10 @@ import (
 // groups are down, in priorities, and in the numbers that nodes report of their database servers.
 func Routine(was, is arbiter.Record) bool {
 	sameNodes := maps.EqualFunc(was.Nodes, is.Nodes, func(a, b arbiter.Node) bool {
-		if arbiter.SameLives(a.Servers, b.Servers) {
+		if arbiter.SameRunIDs(a.Servers, b.Servers) {
 			a.Servers = b.Servers
 		}
-		a.Beat, a.Down, a.Ranks, a.ServersStale = b.Beat, b.Down, b.Ranks, b.ServersStale
+		a.Renewals, a.Down, a.Ranks, a.ServersStale = b.Renewals, b.Down, b.Ranks, b.ServersStale
 		return a == b
 	})
 	was.Index, was.Nodes, was.Groups = is.Index, is.Nodes, is.Groups
@@ -38,7 +38,7 @@ func (m *Machine) MaySkip(r arbiter.Record) bool {
 		return false
 	case m.fromName != m.cfg.Group || len(m.cfg.Left) > 0 || m.cfg.Database || g.Data.Known() || g.Next != "":
 		return false
-	case m.pursuit.running || m.pursuit.proof != nil:
+	case m.fenceAttempt.running || m.fenceAttempt.proof != nil:
 		return false
 	case m.proposing && !m.any(): // the answer brings the next step
 		return true

@@ -11,11 +11,11 @@ import (
 )
 
 // heldByA is a record in which node a holds the group "db", and b is its backup.
-func heldByA(beat uint64) arbiter.Record {
+func heldByA(renewal uint64) arbiter.Record {
 	a, b := arbiter.Boot{Node: "a", Kernel: "k", Incarnation: "i"}, arbiter.Boot{Node: "b", Kernel: "l", Incarnation: "j"}
 	return arbiter.Record{
-		Index: beat, Version: arbiter.Version,
-		Nodes:  map[string]arbiter.Node{"a": {Boot: a, Beat: beat}, "b": {Boot: b, Beat: 1}},
+		Index: renewal, Version: arbiter.Version,
+		Nodes:  map[string]arbiter.Node{"a": {Boot: a, Renewals: renewal}, "b": {Boot: b, Renewals: 1}},
 		Groups: map[string]arbiter.Group{"db": {Epoch: 1, Holder: a, Protection: arbiter.ProtectLease, Addresses: "10.0.0.1"}},
 	}
 }
@@ -33,7 +33,7 @@ func backupOfA() (*claim.Machine, claim.Config) {
 	return m, c
 }
 
-func TestABackupThatSkipsBeatsTakesOverNeitherSoonerNorLater(t *testing.T) {
+func TestABackupThatSkipsRenewalsTakesOverNeitherSoonerNorLater(t *testing.T) {
 	m, c := backupOfA()
 	c.Shared.Pulses.Observe(2*time.Second, heldByA(2))
 	c.Shared.Pulses.Observe(3*time.Second, heldByA(3))
@@ -77,7 +77,7 @@ func TestWhichRecordsABackupSkips(t *testing.T) {
 	}
 }
 
-func TestAHolderSkipsNoBeatWhileAMemberReportsServices(t *testing.T) {
+func TestAHolderSkipsNoRenewalWhileAMemberReportsServices(t *testing.T) {
 	for probes, skips := range map[string]bool{
 		arbiter.Probes(map[string]arbiter.Probe{"db": arbiter.Stray}):   false,
 		arbiter.Probes(map[string]arbiter.Probe{"db": arbiter.Probing}): false,
@@ -102,7 +102,7 @@ func TestAHolderSkipsNoBeatWhileAMemberReportsServices(t *testing.T) {
 }
 
 // The last look before a shot asks the machine, so it must see each beat of its suspect.
-func TestNoRecordIsSkippedWhileASuspectIsPursued(t *testing.T) {
+func TestNoRecordIsSkippedWhileASuspectIsFenced(t *testing.T) {
 	r := heldByA(1)
 	a, b := r.Nodes["a"].Boot, r.Nodes["b"].Boot
 	r.Groups["db"] = arbiter.Group{Epoch: 1, Holder: a, Protection: arbiter.ProtectFence, Addresses: "10.0.0.1"}
@@ -133,28 +133,28 @@ func TestNoRecordIsSkippedWhileASuspectIsPursued(t *testing.T) {
 			}
 		}
 	}
-	for ; !fences; now += claim.Beat(c.TTL) {
+	for ; !fences; now += claim.RenewInterval(c.TTL) {
 		if now > time.Minute {
 			t.Fatalf("it never fences: %s", m.View().Reason)
 		}
-		step(claim.Renewed{Sent: now, Record: agree(arbiter.Beat{Boot: b})})
+		step(claim.Renewed{Sent: now, Record: agree(arbiter.Renew{Boot: b})})
 	}
-	if m.MaySkip(agree(arbiter.Beat{Boot: a})) {
+	if m.MaySkip(agree(arbiter.Renew{Boot: a})) {
 		t.Error("a beat of the suspect is skipped during its fence")
 	}
 	step(claim.Seen{Record: r})
 	step(claim.Fenced{Suspect: a, Outcome: "unknown"})
-	if m.MaySkip(agree(arbiter.Beat{Boot: a})) {
+	if m.MaySkip(agree(arbiter.Renew{Boot: a})) {
 		t.Error("a beat of the suspect is skipped between two attempts")
 	}
-	for fences = false; !fences; now += claim.Beat(c.TTL) {
+	for fences = false; !fences; now += claim.RenewInterval(c.TTL) {
 		if now > 2*time.Minute {
 			t.Fatalf("it never tries again: %s", m.View().Reason)
 		}
-		step(claim.Renewed{Sent: now, Record: agree(arbiter.Beat{Boot: b})})
+		step(claim.Renewed{Sent: now, Record: agree(arbiter.Renew{Boot: b})})
 	}
 	step(claim.Seen{Record: agree(arbiter.Release{Group: "db", Boot: a, Epoch: 2})})
-	if m.MaySkip(agree(arbiter.Beat{Boot: a})) {
+	if m.MaySkip(agree(arbiter.Renew{Boot: a})) {
 		t.Error("a record is skipped while a fence that was called off has not ended")
 	}
 }
@@ -172,7 +172,7 @@ func TestNearAnswersAsTheWholeRecord(t *testing.T) {
 		for i := range random.IntN(9) {
 			r.Groups[fmt.Sprint(i)] = arbiter.Group{
 				Epoch: random.Uint64N(3), Addresses: arbiter.Addresses(has[i]...),
-				Holder: arbiter.Boot{Node: "a"[:random.IntN(2)]}, Data: arbiter.Data{Writer: "a"[:random.IntN(2)]},
+				Holder: arbiter.Boot{Node: "a"[:random.IntN(2)]}, Data: arbiter.Data{Primary: "a"[:random.IntN(2)]},
 			}
 		}
 		group, file := fmt.Sprint(random.IntN(8)), arbiter.Addresses(pool[random.IntN(7)], pool[random.IntN(7)])

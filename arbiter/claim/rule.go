@@ -11,8 +11,8 @@ import (
 // that we hold the group, nobody else is suspected of still having it up, we have not begun to
 // take it down, and our lease has time left.
 func (m *Machine) permit(now time.Duration) (Permit, bool) {
-	p := Permit{group: m.cfg.Group, epoch: m.group.Epoch, until: m.tenure.until - m.cfg.Margin, valid: true, limited: m.cfg.Addresses != "", addresses: m.addresses.allowed}
-	if m.addresses.elsewhere(&m.facts) || !m.mine() || !m.clear() || m.tenure.dropped == m.group.Epoch || now >= p.until {
+	p := Permit{group: m.cfg.Group, epoch: m.group.Epoch, until: m.lease.until - m.cfg.Margin, valid: true, limited: m.cfg.Addresses != "", addresses: m.addresses.allowed}
+	if m.addresses.elsewhere(&m.facts) || !m.mine() || !m.clear() || m.lease.dropped == m.group.Epoch || now >= p.until {
 		return Permit{}, false
 	}
 	return p, true
@@ -34,8 +34,8 @@ func (m *Machine) decide(now time.Duration) (Action, reason) {
 	case m.service == promoting && (!may || m.leaves()) && !m.cancelled:
 		m.cancelled = true
 		return Cancel{}, because(problem.ReasonStopping, "cancelling the promotion: "+m.whyLost(now))
-	case m.pursuit.running && !m.MayFence(now) && !m.pursuit.calledOff:
-		m.pursuit.calledOff = true
+	case m.fenceAttempt.running && !m.MayFence(now) && !m.fenceAttempt.calledOff:
+		m.fenceAttempt.calledOff = true
 		return CallOff{}, because(problem.ReasonStopping, "this node may no longer fence: "+m.whyLost(now))
 
 	// Hand back: demote, addresses down, stop, release. The addresses stay up while a planned
@@ -44,12 +44,12 @@ func (m *Machine) decide(now time.Duration) (Action, reason) {
 		return m.bind(permit), because(problem.ReasonHolding, "holding")
 	case m.mustDemote(may && !m.leaves()) && m.mayDemote(now):
 		m.service = demoting
-		return Demote{Epoch: m.tenure.epoch, Planned: m.up && may}, because(problem.ReasonStopping, "demoting: "+m.whyLost(now))
+		return Demote{Epoch: m.lease.epoch, Planned: m.up && may}, because(problem.ReasonStopping, "demoting: "+m.whyLost(now))
 	case m.up && may && m.service != promoted && m.service != demoting && !m.unbinding && now >= m.unbindAt:
 		return m.unbind(now), because(problem.ReasonStopping, "handing over: "+m.whyLost(now))
 	case m.service == remaining && !m.up && !m.binding:
 		m.service = stopping
-		return Stop{m.tenure.epoch}, because(problem.ReasonStopping, "stopping: "+m.whyLost(now))
+		return Stop{m.lease.epoch}, because(problem.ReasonStopping, "stopping: "+m.whyLost(now))
 	case m.service == demoting || m.service == remaining || m.service == stopping || m.unbinding || m.up && !may:
 		return nil, because(problem.ReasonStopping, "stopping: "+m.whyLost(now))
 	case m.awaitsStuck(now):
@@ -85,7 +85,7 @@ func (m *Machine) decide(now time.Duration) (Action, reason) {
 	case m.isNext() && m.whyNoData().given() && m.mayPropose(now):
 		return m.decline(), m.whyNoData()
 	case m.mine() && !m.clear():
-		return m.pursuit.next(now, &m.facts, m.owns(now), m.mayPropose(now))
+		return m.fenceAttempt.next(now, &m.facts, m.owns(now), m.mayPropose(now))
 	case m.mine():
 		return m.bringUp(now, permit, may)
 	}
@@ -96,18 +96,18 @@ func (m *Machine) decide(now time.Duration) (Action, reason) {
 // everybody else from fencing its target until the ledger knows what came of it.
 func (m *Machine) duty(now time.Duration, may bool) Action {
 	free := m.mayPropose(now) && !m.awaitsUpgrade()
-	if a := m.pursuit.settle(&m.facts, free); a != nil {
+	if a := m.fenceAttempt.settle(&m.facts, free); a != nil {
 		return a
 	}
 	if m.up && may {
-		if a := m.strangers.ask(now, &m.cfg); a != nil {
+		if a := m.addressConflicts.ask(now, &m.cfg); a != nil {
 			return a
 		}
 	}
 	if m.up && may && free && m.movesInVain() {
 		return m.decline()
 	}
-	if may && free && m.tenure.refused != "" {
+	if may && free && m.lease.refused != "" {
 		return m.decline()
 	}
 	if may && free && m.addresses.renewed && m.addresses.toRecord(&m.facts, m.bound) == nil {

@@ -16,14 +16,14 @@ func (s *story) aboutServices(w []string) error {
 		s.step(claim.Stopped{Err: failure(rest)})
 	case "probe": // what another node's beats report from now on
 		s.probes[w[1]] = arbiter.Probe(strings.Join(w[2:], ""))
-		return s.happens(s.beatOf(w[1]))
+		return s.happens(s.renewalOf(w[1]))
 	case "notes": // what a node's beats report from now on: "stopped" in this epoch, or an extra time to stop
 		notes := arbiter.ServiceNotes{StoppedIn: s.ledger.Groups["g"].Epoch}
 		if extra, err := time.ParseDuration(w[2]); err == nil {
 			notes = arbiter.ServiceNotes{ExtraStop: extra}
 		}
 		s.notes = map[string]arbiter.ServiceNotes{w[1]: notes}
-		return s.happens(s.beatOf(w[1]))
+		return s.happens(s.renewalOf(w[1]))
 	case "found-stopped":
 		s.step(claim.Inspected{Epoch: s.ledger.Groups["g"].Epoch, Stopped: true})
 	case "reports": // the same for the session

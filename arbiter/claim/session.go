@@ -40,23 +40,23 @@ type Session struct {
 	seen       bool
 	registered bool
 	proposing  bool
-	beatAt     time.Duration
+	renewalAt  time.Duration
 	tells      arbiter.Watchdog // what the ledger should know of a watchdog here
 	armed      bool             // an Arm was proposed, and armSeen is what the last one quoted
 	armSeen    uint64
-	armAt      time.Duration   // when one may be proposed again
-	succeedAt  time.Duration   // when a Succeed may be
-	closeAt    time.Duration   // when forgotten fences may be closed again
-	silentAt   time.Duration   // when a lease is over that a former boot had until this one was registered
-	down       string          // what the ledger should know of groups that are held and not up
-	unfit      string          // what the ledger should know of groups that can't be taken here
-	ranks      string          // what the ledger should know of this node's priorities
-	servers    string          // what the ledger should know of the database servers here
-	probes     string          // what the ledger should know of services that were not seen stopped here
-	heirs      arbiter.Heirs   // those that the ledger should know
-	newsAt     time.Duration   // when a beat may be early, because others wait for what it says
-	burstAt    time.Duration   // the same for news of a database server; see newsBurst
-	end        problem.Problem // why this boot may do nothing more
+	armAt      time.Duration      // when one may be proposed again
+	succeedAt  time.Duration      // when a Succeed may be
+	closeAt    time.Duration      // when forgotten fences may be closed again
+	silentAt   time.Duration      // when a lease is over that a former boot had until this one was registered
+	down       string             // what the ledger should know of groups that are held and not up
+	ineligible string             // what the ledger should know of groups that can't be taken here
+	ranks      string             // what the ledger should know of this node's priorities
+	servers    string             // what the ledger should know of the database servers here
+	probes     string             // what the ledger should know of services that were not seen stopped here
+	successors arbiter.Successors // those that the ledger should know
+	newsAt     time.Duration      // when a beat may be early, because others wait for what it says
+	burstAt    time.Duration      // the same for news of a database server; see newsBurst
+	end        problem.Problem    // why this boot may do nothing more
 	reason     reason
 	twin       twin
 }
@@ -99,7 +99,7 @@ func (s *Session) observe(now time.Duration, r arbiter.Record) {
 		return
 	}
 	is := r.Nodes[s.self.Node]
-	if s.pulse.beats(is) {
+	if s.pulse.hasRenewed(is) {
 		s.noteMove(now, s.former())
 	}
 	s.pulse.Observe(now, is)
@@ -156,7 +156,7 @@ const (
 
 // earlyAt is when the next beat may be sent if it has news.
 func (s *Session) earlyAt() time.Duration {
-	if s.newLife() {
+	if s.newRunID() {
 		return min(s.newsAt, s.burstAt)
 	}
 	return s.newsAt
@@ -169,7 +169,7 @@ func (s *Session) proposed(now time.Duration, e Proposed) {
 	}
 	_, arm := e.Command.(arbiter.Arm)
 	_, succeed := e.Command.(arbiter.Succeed)
-	if _, beat := e.Command.(arbiter.Beat); beat {
+	if _, renewal := e.Command.(arbiter.Renew); renewal {
 		work := time.Duration(len(s.rec.Groups)) * newsPerGroup
 		s.newsAt = now + max(retryPause, work)
 		s.burstAt = min(max(s.burstAt, now-(newsBurst-1)*newsPause), now) + max(newsPause, work)
@@ -183,16 +183,16 @@ func (s *Session) proposed(now time.Duration, e Proposed) {
 	case e.Err != nil && succeed:
 		s.succeedAt = now + retryPause
 	case e.Err != nil:
-		s.beatAt, s.armAt = now+retryPause, now+retryPause
+		s.renewalAt, s.armAt = now+retryPause, now+retryPause
 		s.twin.slow = true
 		s.twin.spoke = arbiter.RefusedAs(e.Err) != arbiter.Stale
 	case s.registered:
-		s.beatAt = e.Sent + s.beatEvery()
-		if _, beat := e.Command.(arbiter.Beat); beat {
-			s.count(e.Record.Nodes[s.self.Node].Beat, now-e.Sent)
+		s.renewalAt = e.Sent + s.renewEvery()
+		if _, renewal := e.Command.(arbiter.Renew); renewal {
+			s.count(e.Record.Nodes[s.self.Node].Renewals, now-e.Sent)
 		}
 	default:
-		s.registered, s.beatAt = !s.rec.Expects(s.self.Node), e.Sent+s.beatEvery()
+		s.registered, s.renewalAt = !s.rec.Expects(s.self.Node), e.Sent+s.renewEvery()
 		s.Unreleased = nil
 	}
 }
@@ -212,20 +212,20 @@ func (s *Session) decide(now time.Duration) (Action, reason) {
 		return nil, reasonOf(s.end)
 	case !s.seen:
 		return nil, awaitingLedger
-	case !s.registered && (s.proposing || now < s.beatAt):
+	case !s.registered && (s.proposing || now < s.renewalAt):
 		return nil, registering
 	case s.mustArm() && !s.proposing && now >= s.armAt:
-		s.proposing, s.armed, s.armSeen = true, true, s.former().Beat
+		s.proposing, s.armed, s.armSeen = true, true, s.former().Renewals
 		return Propose{arbiter.Arm{Boot: s.self, Seen: s.armSeen, Watchdog: s.tells}}, registered
 	case len(left) > 0 && !s.proposing && now >= s.succeedAt:
 		s.proposing = true
 		return Propose{arbiter.Succeed{Boot: s.self, Groups: left}}, registered
-	case s.proposing || now < s.beatAt && !(s.news() && now >= s.earlyAt()):
+	case s.proposing || now < s.renewalAt && !(s.news() && now >= s.earlyAt()):
 		return nil, registered
 	case s.registered && (s.understated() || s.mayRaiseVersion()): // so it registers again
 	case s.registered:
 		s.proposing = true
-		return Propose{s.beat()}, registered
+		return Propose{s.renewal()}, registered
 	case late: // the ledger accepts it only while the previous boot is the registered one
 		s.proposing = true
 		return Propose{release}, registering
@@ -236,7 +236,7 @@ func (s *Session) decide(now time.Duration) (Action, reason) {
 	}
 	s.proposing, s.twin.spoke = true, true
 	return Propose{arbiter.Register{
-		Boot: s.self, Seen: s.former().Beat, Shared: s.shared, TTLMS: s.ttl.Milliseconds(), Manual: s.Manual, Knows: arbiter.Version, Nodes: s.Nodes,
+		Boot: s.self, Seen: s.former().Renewals, Shared: s.shared, TTLMS: s.ttl.Milliseconds(), Manual: s.Manual, Knows: arbiter.Version, Nodes: s.Nodes,
 		First: len(s.rec.Nodes) == 0, Probes: s.probes, Machine: s.Machine, UUID: s.UUID,
 	}}, registering
 }
@@ -277,11 +277,11 @@ func (s *Session) TellDown(groups string) bool {
 	return changed
 }
 
-// TellUnfit says which groups the ledger should know that can't be taken here, as [arbiter.Unfit]
+// SetIneligible says which groups the ledger should know that can't be taken here, as [arbiter.Ineligible]
 // writes them, and reports whether that is new.
-func (s *Session) TellUnfit(groups string) bool {
-	changed := s.unfit != groups
-	s.unfit = groups
+func (s *Session) SetIneligible(groups string) bool {
+	changed := s.ineligible != groups
+	s.ineligible = groups
 	return changed
 }
 
@@ -293,10 +293,10 @@ func (s *Session) TellRanks(ranks string) bool {
 	return changed
 }
 
-// beat is the renewal with everything that it tells.
-func (s *Session) beat() arbiter.Beat {
-	b := arbiter.Beat{Boot: s.self, Seen: s.former().Beat, Down: s.down, Machine: s.untold(s.Machine, s.former().Machine), UUID: s.untold(s.UUID, s.former().UUID)}
-	b.Unfit, b.Servers, b.Probes, b.Heirs, b.Ranks = s.unfit, s.servers, s.probes, s.heirs, s.ranks
+// renewal is the renewal with everything that it tells.
+func (s *Session) renewal() arbiter.Renew {
+	b := arbiter.Renew{Boot: s.self, Seen: s.former().Renewals, Down: s.down, Machine: s.untold(s.Machine, s.former().Machine), UUID: s.untold(s.UUID, s.former().UUID)}
+	b.Ineligible, b.Servers, b.Probes, b.Successors, b.Ranks = s.ineligible, s.servers, s.probes, s.successors, s.ranks
 	if s.rec.KnowsPlatforms() && s.former().Platform != s.Platform {
 		b.Platform = s.Platform
 	}
@@ -308,9 +308,9 @@ func (s *Session) beat() arbiter.Beat {
 // Other bad news can wait for the next beat: what went down is mostly given back before.
 func (s *Session) news() bool {
 	was := s.former()
-	better := len(s.down) < len(was.Down) || strings.Count(s.unfit, "\n") < strings.Count(was.Unfit, "\n")
-	differs := was.Probes != s.probes || was.Heirs != s.heirs || was.Ranks != s.ranks
-	return s.registered && was.Boot == s.self && !s.rec.Outdated() && (better || s.newLife() || differs)
+	better := len(s.down) < len(was.Down) || strings.Count(s.ineligible, "\n") < strings.Count(was.Ineligible, "\n")
+	differs := was.Probes != s.probes || was.Successors != s.successors || was.Ranks != s.ranks
+	return s.registered && was.Boot == s.self && !s.rec.Outdated() && (better || s.newRunID() || differs)
 }
 
 // mustArm reports whether the ledger knows something else of the watchdog than it should.
@@ -322,7 +322,7 @@ func (s *Session) mustArm() bool {
 // stale: an Arm quotes the beat before it, and beats never go back.
 func (s *Session) Untold() bool {
 	n := s.former()
-	return s.registered && n.Boot == s.self && !n.Watchdog.Armed() && !(s.armed && n.Beat <= s.armSeen)
+	return s.registered && n.Boot == s.self && !n.Watchdog.Armed() && !(s.armed && n.Renewals <= s.armSeen)
 }
 
 // Registered reports whether the ledger knows this boot and lets it act.
@@ -336,7 +336,7 @@ func (s *Session) End() string { return s.end.String() }
 
 // Wake is when the session wants to be [Ticked] next, if nothing happens before.
 func (s *Session) Wake() (time.Duration, bool) {
-	at := s.beatAt
+	at := s.renewalAt
 	if s.mustArm() && s.armAt > s.now {
 		at = min(at, s.armAt)
 	}

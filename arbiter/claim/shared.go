@@ -16,7 +16,7 @@ type Shared struct {
 	// Outage is the caller's, too. It reports every proposal that was agreed.
 	Outage Outage
 
-	quoted map[string]quotedBeat // by holder
+	quoted map[string]quotedRenewal // by holder
 
 	offReports map[string]offReport // by node
 
@@ -35,7 +35,7 @@ func (s *Shared) seenAt(now time.Duration, r arbiter.Record, node string) time.D
 	if s == nil {
 		return now
 	}
-	if p, known := s.Pulses[node]; known && !p.beats(r.Nodes[node]) {
+	if p, known := s.Pulses[node]; known && !p.hasRenewed(r.Nodes[node]) {
 		return p.At
 	}
 	return now

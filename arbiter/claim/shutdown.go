@@ -39,7 +39,7 @@ func (s *Session) lateRelease() (arbiter.Release, bool) {
 func (s *Session) releasedLate(now time.Duration, sent arbiter.Release, err error) {
 	switch next, _ := s.lateRelease(); {
 	case err != nil && arbiter.RefusedAs(err) == "":
-		s.beatAt = now + retryPause
+		s.renewalAt = now + retryPause
 	case next == sent:
 		s.Unreleased = slices.DeleteFunc(s.Unreleased, func(r arbiter.Release) bool { return r.Group == sent.Group })
 	}

@@ -62,7 +62,7 @@ func (s *story) closeForgotten() {
 	if s.pending != nil {
 		return
 	}
-	for _, report := range s.node.Forgotten(s.now, s.machine.Pursues) {
+	for _, report := range s.node.Forgotten(s.now, s.machine.IsFencing) {
 		s.say("-> %v", claim.Propose{Command: report})
 		s.pending, s.sent, s.closing = report, s.now, true
 	}
@@ -162,19 +162,19 @@ func (s *story) ledgerAnswers(how string) error {
 // wait lets time pass: who beats beats, and the machine is ticked when it asked to be.
 func (s *story) wait(end time.Duration) {
 	for {
-		next, beat := end, false
-		if len(s.beating) > 0 && s.beatAt <= next {
-			next, beat = s.beatAt, true
+		next, renewal := end, false
+		if len(s.renewing) > 0 && s.renewalAt <= next {
+			next, renewal = s.renewalAt, true
 		}
 		wake, ok := s.wake()
 		if ok && wake < next {
-			next, beat = wake, false
+			next, renewal = wake, false
 		}
 		s.now = next
 		switch {
-		case beat:
-			s.beatAt += time.Second
-			s.beat()
+		case renewal:
+			s.renewalAt += time.Second
+			s.renew()
 		case ok && wake == next:
 			s.tick()
 		default:
@@ -210,14 +210,14 @@ func (s *story) tick() {
 	s.closeForgotten()
 }
 
-// beat is one beat of every node that beats, our own last and as a renewal.
-func (s *story) beat() {
-	for _, name := range s.beating {
-		if err := s.commit(s.beatOf(name)); err != nil {
+// renew is one beat of every node that beats, our own last and as a renewal.
+func (s *story) renew() {
+	for _, name := range s.renewing {
+		if err := s.commit(s.renewalOf(name)); err != nil {
 			s.say("ledger: %v", err)
 		}
 	}
-	if slices.Contains(s.beating, s.cfg.Self.Node) && s.machine != nil {
+	if slices.Contains(s.renewing, s.cfg.Self.Node) && s.machine != nil {
 		s.step(claim.Renewed{Sent: s.now, Record: s.ledger})
 		return
 	}

@@ -31,25 +31,25 @@ type story struct {
 	blind    bool // nothing that the ledger agrees on is seen
 	telling  bool // the story says what the session tells of groups that are down; else it is what the ledger has
 
-	unfit   map[string]string        // why a node can't take g
-	probes  map[string]arbiter.Probe // what a node reports of the services of g
-	notes   map[string]arbiter.ServiceNotes
-	heirs   map[string]arbiter.Heirs // those that a node's beats record
-	served  map[string]string        // the life of a node's database server
-	ledger  arbiter.Record
-	boots   map[string]int    // machine lives of every node
-	lives   map[string]string // incarnations, where they aren't those of the machine
-	beating []string          // nodes that beat every second
-	beatAt  time.Duration
-	auto    map[string]bool // what is answered well at once: ledger, hooks, kernel
+	ineligible map[string]string        // why a node can't take g
+	probes     map[string]arbiter.Probe // what a node reports of the services of g
+	notes      map[string]arbiter.ServiceNotes
+	successors map[string]arbiter.Successors // those that a node's beats record
+	served     map[string]string             // the life of a node's database server
+	ledger     arbiter.Record
+	boots      map[string]int    // machine lives of every node
+	runIDs     map[string]string // incarnations, where they aren't those of the machine
+	renewing   []string          // nodes that beat every second
+	renewalAt  time.Duration
+	auto       map[string]bool // what is answered well at once: ledger, hooks, kernel
 
-	pending  arbiter.Command // proposed, and not answered
-	sent     time.Duration
-	dropped  []arbiter.Command // proposed, given up, and still under way
-	saved    []arbiter.Release // at a shutdown
-	shooting arbiter.Boot
-	permit   claim.Permit // of the bind under way
-	stranger string       // the address that another machine has; "" none
+	pending         arbiter.Command // proposed, and not answered
+	sent            time.Duration
+	dropped         []arbiter.Command // proposed, given up, and still under way
+	saved           []arbiter.Release // at a shutdown
+	shooting        arbiter.Boot
+	permit          claim.Permit // of the bind under way
+	addressConflict string       // the address that another machine has; "" none
 }
 
 const (
@@ -60,8 +60,8 @@ const (
 // play plays a scenario and returns it with what happened.
 func play(text string) (string, error) {
 	s := &story{
-		cfg: claim.Config{Protection: arbiter.ProtectFence}, boots: map[string]int{}, unfit: map[string]string{},
-		served: map[string]string{}, probes: map[string]arbiter.Probe{}, heirs: map[string]arbiter.Heirs{},
+		cfg: claim.Config{Protection: arbiter.ProtectFence}, boots: map[string]int{}, ineligible: map[string]string{},
+		served: map[string]string{}, probes: map[string]arbiter.Probe{}, successors: map[string]arbiter.Successors{},
 		auto: map[string]bool{}, ledger: arbiter.Record{Index: 1, Version: arbiter.Version},
 	}
 	for i, line := range strings.Split(strings.TrimRight(text, "\n"), "\n") {
@@ -117,7 +117,7 @@ func (s *story) do(w []string) error {
 			delete(s.auto, what)
 		}
 	case "beating":
-		s.beating, s.beatAt = w[1:], s.now+time.Second
+		s.renewing, s.renewalAt = w[1:], s.now+time.Second
 	case "wait":
 		d, err := time.ParseDuration(w[1])
 		if err != nil {
@@ -196,12 +196,12 @@ func (s *story) do(w []string) error {
 		})
 	case "attest":
 		b := s.boot(w[1])
-		return s.happens(arbiter.Attest{Node: "arb", Target: b, Seen: s.ledger.Nodes[b.Node].Beat, Operator: "ann", Reason: strings.Join(w[2:], " ")})
+		return s.happens(arbiter.Attest{Node: "arb", Target: b, Seen: s.ledger.Nodes[b.Node].Renewals, Operator: "ann", Reason: strings.Join(w[2:], " ")})
 	case "confirm":
 		b := s.ledger.Groups["g"].Suspect
-		return s.happens(arbiter.Attest{Node: "arb", Target: b, Seen: s.ledger.Nodes[b.Node].Beat, Operator: "ann", Reason: rest})
+		return s.happens(arbiter.Attest{Node: "arb", Target: b, Seen: s.ledger.Nodes[b.Node].Renewals, Operator: "ann", Reason: rest})
 	default:
-		for _, about := range []func([]string) error{s.aboutWatchdogs, s.aboutStrangers, s.aboutFormer, s.aboutDatabases, s.aboutCycles, s.aboutOutages, s.aboutServices, s.aboutFailsafe} {
+		for _, about := range []func([]string) error{s.aboutWatchdogs, s.aboutAddressConflicts, s.aboutFormer, s.aboutDatabases, s.aboutCycles, s.aboutOutages, s.aboutServices, s.aboutFailsafe} {
 			if err := about(w); !errors.Is(err, errNoVerb) {
 				return err
 			}
@@ -236,36 +236,36 @@ func (s *story) other(node, verb string, more []string) error {
 	switch verb {
 	case "registers": // perhaps with a ttl
 		ttl, _ := time.ParseDuration(strings.Join(more, ""))
-		return s.happens(arbiter.Register{Boot: self, Seen: s.ledger.Nodes[node].Beat, Knows: s.ledger.Version, TTLMS: ttl.Milliseconds()})
+		return s.happens(arbiter.Register{Boot: self, Seen: s.ledger.Nodes[node].Renewals, Knows: s.ledger.Version, TTLMS: ttl.Milliseconds()})
 	case "reboots":
 		s.boots[node]++
-		seen := s.ledger.Nodes[node].Beat
+		seen := s.ledger.Nodes[node].Renewals
 		return s.happens(arbiter.Register{Boot: s.boot(node), Seen: seen, Knows: s.ledger.Version, Machine: node})
 	case "returns": // with a new boot, perhaps on another machine
 		s.boots[node]++
-		return s.happens(arbiter.Register{Boot: s.boot(node), Seen: s.ledger.Nodes[node].Beat, Knows: arbiter.Version})
+		return s.happens(arbiter.Register{Boot: s.boot(node), Seen: s.ledger.Nodes[node].Renewals, Knows: arbiter.Version})
 	case "forgets": // its state directory is lost: another incarnation on the same kernel
 		self.Incarnation = "lost"
-		return s.happens(arbiter.Register{Boot: self, Seen: s.ledger.Nodes[node].Beat, Knows: s.ledger.Version})
+		return s.happens(arbiter.Register{Boot: self, Seen: s.ledger.Nodes[node].Renewals, Knows: s.ledger.Version})
 	case "beats":
-		return s.happens(s.beatOf(node))
+		return s.happens(s.renewalOf(node))
 	case "unfit": // it can't take g, as its beats say from now on
-		s.unfit[node] = strings.Join(more, " ")
-		return s.happens(s.beatOf(node))
+		s.ineligible[node] = strings.Join(more, " ")
+		return s.happens(s.renewalOf(node))
 	case "arms": // with a hardware watchdog of a second, or a soft one
 		dog := hard
 		dog.Hard = !slices.Contains(more, "soft")
-		return s.happens(arbiter.Arm{Boot: self, Seen: s.ledger.Nodes[node].Beat, Watchdog: dog})
+		return s.happens(arbiter.Arm{Boot: self, Seen: s.ledger.Nodes[node].Renewals, Watchdog: dog})
 	case "takes":
-		return s.happens(arbiter.Take{Group: group, Boot: self, Protection: s.cfg.Protection, Accept: s.cfg.Accept, Addresses: with, Life: s.served[node], Seen: arbiter.See(s.ledger, group)})
+		return s.happens(arbiter.Take{Group: group, Boot: self, Protection: s.cfg.Protection, Accept: s.cfg.Accept, Addresses: with, RunID: s.served[node], Seen: arbiter.See(s.ledger, group)})
 	case "assigns":
-		return s.happens(arbiter.Assign{Group: group, Boot: self, Epoch: g.Epoch, Seen: s.ledger.Nodes[node].Beat, Addresses: with})
+		return s.happens(arbiter.Assign{Group: group, Boot: self, Epoch: g.Epoch, Seen: s.ledger.Nodes[node].Renewals, Addresses: with})
 	case "releases":
 		return s.happens(arbiter.Release{Group: group, Boot: self, Epoch: g.Epoch, Dirty: len(more) > 0 && more[0] == "dirty"})
 	case "intends":
 		return s.happens(arbiter.Intent{Group: group, Boot: self, Epoch: g.Epoch, Suspect: g.Suspect})
 	case "orders": // its operator does
-		return s.happens(arbiter.Order{Boot: self, Target: s.boot(more[0]), Seen: s.ledger.Nodes[more[0]].Beat, Force: true, Operator: "ann", Reason: "smoke"})
+		return s.happens(arbiter.Order{Boot: self, Target: s.boot(more[0]), Seen: s.ledger.Nodes[more[0]].Renewals, Force: true, Operator: "ann", Reason: "smoke"})
 	case "cuts": // in its open fence; then on, off or restore
 		return s.cuts(self, arbiter.Then(strings.TrimPrefix(more[0], "restore")))
 	case "reports":
@@ -276,15 +276,15 @@ func (s *story) other(node, verb string, more []string) error {
 	return fmt.Errorf("unknown verb %q", verb)
 }
 
-// beatOf is what a node's next beat says.
-func (s *story) beatOf(node string) arbiter.Beat {
-	b := arbiter.Beat{Boot: s.boot(node), Seen: s.ledger.Nodes[node].Beat, Heirs: s.heirs[node]}
-	if why := s.unfit[node]; why != "" {
-		b.Unfit = arbiter.Unfit(map[string]string{"g": why})
+// renewalOf is what a node's next beat says.
+func (s *story) renewalOf(node string) arbiter.Renew {
+	b := arbiter.Renew{Boot: s.boot(node), Seen: s.ledger.Nodes[node].Renewals, Successors: s.successors[node]}
+	if why := s.ineligible[node]; why != "" {
+		b.Ineligible = arbiter.Ineligible(map[string]string{"g": why})
 	}
 	b.Probes = arbiter.Probes(map[string]arbiter.Probe{"g": s.probes[node]}) + s.notes[node].Lines("g")
-	if life, serves := s.served[node]; serves {
-		b.Servers = servedAs(life)
+	if runID, serves := s.served[node]; serves {
+		b.Servers = servedAs(runID)
 	}
 	return b
 }
@@ -319,7 +319,7 @@ func (s *story) see() {
 
 // boot is the life that a node is in.
 func (s *story) boot(node string) arbiter.Boot {
-	return arbiter.Boot{Node: node, Kernel: fmt.Sprintf("k%d", s.boots[node]+1), Incarnation: cmp.Or(s.lives[node], fmt.Sprintf("i%d", s.boots[node]+1))}
+	return arbiter.Boot{Node: node, Kernel: fmt.Sprintf("k%d", s.boots[node]+1), Incarnation: cmp.Or(s.runIDs[node], fmt.Sprintf("i%d", s.boots[node]+1))}
 }
 
 // begin makes the machine: machine NODE PROTECTION [outrank=a,c] [peers=a,c] [accept=watchdog]

@@ -20,7 +20,7 @@ func WhyNoCycle(r arbiter.Record, node string) string {
 		return node + " holds another group, so it is not power-cycled"
 	case r.Maintenance.On:
 		return node + " is not power-cycled during the maintenance"
-	case n.Standby != "":
+	case n.OutOfService != "":
 		return node + " is not power-cycled while it is out of service"
 	case r.RunsOrdinary(node):
 		return node + " is not power-cycled, because its detached database server may have clients"
@@ -33,27 +33,27 @@ func WhyNoCycle(r arbiter.Record, node string) string {
 // cycleWaits is after how many takeover times a power cycle should have begun.
 const cycleWaits = 3
 
-// WhyStranded says why a database waits for a human although its last writer is back, and what to
+// WhyStranded says why a database waits for a human although its last primary is back, and what to
 // type. It is zero otherwise, and while a member can be expected to bring the evidence. Every node
 // comes to the same answer.
-func WhyStranded(r arbiter.Record, g arbiter.Group, writer Pulse, now, ttl, margin time.Duration) problem.Problem {
-	if !r.Stranded(g) || now >= writer.SilentAt(ttl, margin) {
+func WhyStranded(r arbiter.Record, g arbiter.Group, primary Pulse, now, ttl, margin time.Duration) problem.Problem {
+	if !r.Stranded(g) || now >= primary.SilentAt(ttl, margin) {
 		return problem.Problem{}
 	}
 	node := g.Suspect.Node
 	_, open := r.OpenFence(node)
 	why := WhyNoCycle(r, node)
-	switch f, failed := lastFailure(r, writer.Node.Boot); {
+	switch f, failed := lastFailure(r, primary.Node.Boot); {
 	case failed && why == "":
 		why = fmt.Sprintf("the power cycle failed (%s)", f.Detail)
 	case why != "":
-	case open || now < writer.Began+cycleWaits*TakeoverFrom(writer.Node, ttl, margin):
+	case open || now < primary.Began+cycleWaits*TakeoverFrom(primary.Node, ttl, margin):
 		return problem.Problem{}
 	default:
 		why = fmt.Sprintf("no member has power-cycled %[1]s: that needs a fence device that can power it off and on, and a quorum without %[1]s", node)
 	}
 	p := problem.Problem{
-		Code: problem.WriterStranded, Node: node,
+		Code: problem.PrimaryStranded, Node: node,
 		What:   fmt.Sprintf("%s was the last primary and has rebooted, but its previous boot may still run on another host, and %s", node, why),
 		Remedy: "power off " + node + ", wait until another member has confirmed that, then power it on",
 	}

@@ -14,7 +14,7 @@ import (
 // noteStuck takes a [Stuck].
 func (m *Machine) noteStuck(now time.Duration, process string) {
 	if m.service == demoted || m.service == promoted { // a former daemon ran the hook
-		m.service, m.tenure.leaving = unclean, m.tenure.epoch
+		m.service, m.lease.leaving = unclean, m.lease.epoch
 	}
 	switch {
 	case process == "":

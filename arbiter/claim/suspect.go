@@ -40,24 +40,24 @@ func (f *facts) releasesUntil() time.Duration {
 // comes and goes is fenced while it is gone.
 func (f *facts) noteReturn(now time.Duration, r arbiter.Record) {
 	node := f.group.Suspect.Node
-	if f.still(node, now) && f.pulses[node].beats(r.Nodes[node]) {
+	if f.still(node, now) && f.pulses[node].hasRenewed(r.Nodes[node]) {
 		f.returned = now
 	}
 }
 
-// noteShot notes that this boot was registered while its node was being fenced. That calls the fence
+// notePowerOff notes that this boot was registered while its node was being fenced. That calls the fence
 // off, but its command may be on the way for the margin, and must not hit a holder.
 // The same holds when a fence of a former boot ends that began later.
-func (f *facts) noteShot(now time.Duration, r arbiter.Record) {
+func (f *facts) notePowerOff(now time.Duration, r arbiter.Record) {
 	if open, is := f.fenceOfFormerBoot(); is && !slices.Contains(r.Fences, open) {
-		f.shotBy = now + f.cfg.Margin
+		f.powerOffBy = now + f.cfg.Margin
 	}
 	if !f.seen || f.rec.Current(f.cfg.Self) || !r.Current(f.cfg.Self) {
 		return
 	}
 	for _, fence := range r.Fences {
 		if fence.Target.Node == f.cfg.Self.Node && (fence.State == arbiter.FenceOpen || !slices.Contains(f.rec.Fences, fence)) {
-			f.shotBy = now + f.cfg.Margin
+			f.powerOffBy = now + f.cfg.Margin
 		}
 	}
 }
@@ -88,7 +88,7 @@ func (f *facts) heardBy() time.Duration {
 	if f.resumedAt == 0 {
 		return 0
 	}
-	return f.resumedAt + Beat(f.cfg.TTL) + f.cfg.Margin
+	return f.resumedAt + RenewInterval(f.cfg.TTL) + f.cfg.Margin
 }
 
 // reconnectedBy is when the suspect, if it lives, will have found the ledger again after an outage.
@@ -99,9 +99,9 @@ func (f *facts) reconnectedBy() time.Duration {
 	return f.cfg.Shared.Outage.HeardBy(f.pulses[f.group.Suspect.Node], f.cfg.TTL, f.cfg.Margin)
 }
 
-// shotNeeded reports whether, as far as is known, nobody could bind the group without a shot: it
+// needsPowerOff reports whether, as far as is known, nobody could bind the group without a shot: it
 // was not given back, and expiry is no evidence.
-func (f *facts) shotNeeded() bool {
+func (f *facts) needsPowerOff() bool {
 	g := f.from
 	return (!g.Holder.IsZero() || !g.Suspect.IsZero()) && (f.cfg.Protection == arbiter.ProtectFence || g.Protection == arbiter.ProtectFence)
 }
@@ -109,7 +109,7 @@ func (f *facts) shotNeeded() bool {
 // maintenance says who holds shots back.
 func (f *facts) maintenance() string {
 	p := f.rec.Maintenance
-	if f.cfg.Database && !f.shotNeeded() {
+	if f.cfg.Database && !f.needsPowerOff() {
 		return fmt.Sprintf("maintenance by %s (%s) suspends the failover", p.Operator, p.Reason)
 	}
 	return fmt.Sprintf("maintenance by %s (%s) suspends fencing", p.Operator, p.Reason)

@@ -20,7 +20,7 @@ func (f *facts) recordTerms() Action {
 	case protection == g.Protection && accept == g.Accept:
 	case arbiter.Unfenced(protection, accept) || arbiter.Unfenced(g.Protection, g.Accept):
 		return Propose{arbiter.Assign{
-			Group: f.cfg.Group, Boot: self, Epoch: g.Epoch, Seen: f.rec.Nodes[self.Node].Beat, Addresses: g.Addresses, Protection: protection, Accept: accept,
+			Group: f.cfg.Group, Boot: self, Epoch: g.Epoch, Seen: f.rec.Nodes[self.Node].Renewals, Addresses: g.Addresses, Protection: protection, Accept: accept,
 		}}
 	}
 	return nil
@@ -42,7 +42,7 @@ type miss struct {
 	at     time.Duration
 }
 
-func (p *pursuit) noteMiss(now time.Duration, known *facts, e Fenced) {
+func (p *fenceAttempt) noteMiss(now time.Duration, known *facts, e Fenced) {
 	if e.Off || p.calledOff {
 		return
 	}
@@ -53,7 +53,7 @@ func (p *pursuit) noteMiss(now time.Duration, known *facts, e Fenced) {
 
 // hasFailed reports whether this node has failed to fence the suspect. Its groups take turns at that,
 // so another group's attempt counts.
-func (p *pursuit) hasFailed(known *facts) bool {
+func (p *fenceAttempt) hasFailed(known *facts) bool {
 	counts := func(m miss) bool { return m.target == known.group.Suspect && m.at >= known.suspectAt }
 	return counts(p.lastMiss) || known.cfg.Shared != nil && counts(known.cfg.Shared.lastMiss)
 }

@@ -38,7 +38,7 @@ type View struct {
 
 // View shows the machine as of its last step.
 func (m *Machine) View() View {
-	v := View{Group: m.group, Up: m.up, Addresses: m.bound, Reason: m.reason.String(), Cause: m.reason.problem(), Fencing: m.pursuit.running, Role: Backup}
+	v := View{Group: m.group, Up: m.up, Addresses: m.bound, Reason: m.reason.String(), Cause: m.reason.problem(), Fencing: m.fenceAttempt.running, Role: Backup}
 	switch {
 	case m.mine() && m.up && m.boundTo > 0:
 		v.Role = Holder
@@ -50,9 +50,9 @@ func (m *Machine) View() View {
 		v.Role = Fault
 	}
 	if m.mine() {
-		v.Deadline = m.tenure.until
+		v.Deadline = m.lease.until
 	}
-	v.Keeps = v.Role == Holder && m.service == promoted && !m.leaves() && m.tenure.dropped != m.group.Epoch
+	v.Keeps = v.Role == Holder && m.service == promoted && !m.leaves() && m.lease.dropped != m.group.Epoch
 	return v
 }
 
@@ -64,13 +64,13 @@ func (m *Machine) Serves(now time.Duration) bool {
 // MayFence reports whether the epoch's right to shoot still stands: for the last look right
 // before an irreversible command.
 func (m *Machine) MayFence(now time.Duration) bool {
-	return m.pursuit.may(now, &m.facts, m.owns(now))
+	return m.fenceAttempt.may(now, &m.facts, m.owns(now))
 }
 
 // Pending is what this process alone can finish, in words, or "": then a later one of this boot can
 // go on where this one ends.
 func (m *Machine) Pending() string {
-	busy := m.proposing || m.binding || m.unbinding || m.pursuit.running || m.pursuit.proof != nil
+	busy := m.proposing || m.binding || m.unbinding || m.fenceAttempt.running || m.fenceAttempt.proof != nil
 	if busy || m.service == promoting || m.service == demoting || m.service == stopping || m.up && !m.View().Keeps {
 		return m.reason.String()
 	}
@@ -79,17 +79,17 @@ func (m *Machine) Pending() string {
 
 // Idle reports whether nothing is held, up or under way here: what a clean end waits for.
 func (m *Machine) Idle() bool {
-	busy := m.proposing || m.binding || m.unbinding || m.pursuit.running || m.pursuit.proof != nil
+	busy := m.proposing || m.binding || m.unbinding || m.fenceAttempt.running || m.fenceAttempt.proof != nil
 	return !busy && !m.up && !m.mine() && m.service == demoted && m.group.Suspect != m.cfg.Self
 }
 
 // Stopped reports whether nothing of the group is up or running here. Unlike with [Machine.Idle],
 // the ledger may not know that yet.
-func (m *Machine) Stopped() bool { return !m.any() && !m.pursuit.running }
+func (m *Machine) Stopped() bool { return !m.any() && !m.fenceAttempt.running }
 
-// Strangers lists the machines outside of the cluster that have the group's addresses, as of the
+// AddressConflicts lists the machines outside of the cluster that have the group's addresses, as of the
 // last step.
-func (m *Machine) Strangers() []Stranger { return m.strangers.sure() }
+func (m *Machine) AddressConflicts() []AddressConflict { return m.addressConflicts.sure() }
 
 // Leaving is why a node gives a group up, for people.
 type Leaving struct {
@@ -102,7 +102,7 @@ type Leaving struct {
 func (m *Machine) WhyLeaving() Leaving {
 	why := Leaving{Reason: m.whyLost(m.now)}
 	if m.mine() {
-		why.To = m.tenure.movedTo(m.group.Epoch)
+		why.To = m.lease.movedTo(m.group.Epoch)
 	}
 	if !m.want {
 		why.Code = m.why.code

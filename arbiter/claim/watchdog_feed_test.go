@@ -26,7 +26,7 @@ func feeds(lease, timeout, start time.Duration) []time.Duration {
 func TestTheWatchdogResetsNoEarlierThanItMust(t *testing.T) {
 	for lease := 2 * time.Second; lease <= time.Minute; lease += 500 * time.Millisecond {
 		timeout := (lease / 2).Truncate(time.Second)
-		for start := time.Duration(0); start < claim.Beat(lease); start += 70 * time.Millisecond {
+		for start := time.Duration(0); start < claim.RenewInterval(lease); start += 70 * time.Millisecond {
 			fed := feeds(lease, timeout, start)
 			if reset := fed[len(fed)-1] + timeout; reset > lease || reset < lease-50*time.Millisecond {
 				t.Fatalf("ttl %v, armed at %v: reset at %v, want it in the lease's last 50ms", lease, start, reset)

@@ -12,7 +12,7 @@ import (
 func TestAConfirmedLedgerTellsOfNoWatchdog(t *testing.T) {
 	a := arbiter.Boot{Node: "a", Kernel: "k", Incarnation: "i"}
 	now := &view{etcd: 1, rev: 7, record: arbiter.Record{
-		Nodes:  map[string]arbiter.Node{"a": {Boot: a, Beat: 5, Watchdog: arbiter.Watchdog{Device: "iTCO_wdt", TimeoutMS: 1000, Hard: true}}},
+		Nodes:  map[string]arbiter.Node{"a": {Boot: a, Renewals: 5, Watchdog: arbiter.Watchdog{Device: "iTCO_wdt", TimeoutMS: 1000, Hard: true}}},
 		Groups: map[string]arbiter.Group{"db": {Epoch: 1, Holder: a}},
 	}}
 	got := confirmed(empty(1, 0), now, meta{Op: "x"}).puts[nodeKey("a")]
@@ -25,7 +25,7 @@ func TestAConfirmedLedgerTellsOfNoWatchdog(t *testing.T) {
 func TestAConfirmedLedgerGoesByTheFile(t *testing.T) {
 	a := arbiter.Boot{Node: "a", Kernel: "k", Incarnation: "i"}
 	now := &view{etcd: 1, rev: 7, record: arbiter.Record{
-		Version: 2, Nodes: map[string]arbiter.Node{"a": {Boot: a, Beat: 5}},
+		Version: 2, Nodes: map[string]arbiter.Node{"a": {Boot: a, Renewals: 5}},
 		Groups: map[string]arbiter.Group{"old": {Epoch: 1, Previous: "a"}, "new": {Epoch: 2, Previous: "a", Addresses: "10.0.0.1"}},
 	}}
 	groups := map[string]arbiter.Group{}

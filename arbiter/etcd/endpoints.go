@@ -167,8 +167,8 @@ func (l *link) drop(c *clientv3.Client) {
 // status asks the member on the connection that requests use. The client's own Status dials another
 // one, which works while that one is half open.
 func (l *link) status(ctx context.Context, c *clientv3.Client) (*clientv3.StatusResponse, error) {
-	standing := clientv3.RetryMaintenanceClient(c, c.ActiveConnection())
-	return clientv3.NewMaintenanceFromMaintenanceClient(standing, c).Status(ctx, l.url)
+	maintenance := clientv3.RetryMaintenanceClient(c, c.ActiveConnection())
+	return clientv3.NewMaintenanceFromMaintenanceClient(maintenance, c).Status(ctx, l.url)
 }
 
 func (l *link) inDoubt() bool {
@@ -224,15 +224,15 @@ func (e *endpoints) limit(n int) time.Duration {
 
 // ask makes one attempt of a request at one endpoint. life is the ledger's: what is found out about
 // an endpoint is not the caller's to cancel.
-func (e *endpoints) ask(ctx, life context.Context, limit time.Duration, do func(context.Context, *clientv3.Client) error) error {
+func (e *endpoints) ask(ctx, lifetime context.Context, limit time.Duration, do func(context.Context, *clientv3.Client) error) error {
 	l := e.pick()
 	login, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	c, err := l.open(login)
 	if err != nil {
 		e.leave(l)
-		e.verify(life, l)
-		e.suspectLoss(life)
+		e.verify(lifetime, l)
+		e.suspectLoss(lifetime)
 		return fmt.Errorf("endpoint %s: %w: %w", l.url, errUnsent, err)
 	}
 	inner, cancel := context.WithTimeout(clientv3.WithRequireLeader(ctx), limit)
@@ -243,12 +243,12 @@ func (e *endpoints) ask(ctx, life context.Context, limit time.Duration, do func(
 		return nil
 	}
 	if errors.Is(inner.Err(), context.DeadlineExceeded) {
-		e.suspectLoss(life)
+		e.suspectLoss(lifetime)
 	}
 	if ctx.Err() == nil && !permanent(err) {
 		e.leave(l)
 		if inner.Err() != nil {
-			e.verify(life, l)
+			e.verify(lifetime, l)
 		}
 	}
 	return fmt.Errorf("endpoint %s: %w", l.url, err)
@@ -256,9 +256,9 @@ func (e *endpoints) ask(ctx, life context.Context, limit time.Duration, do func(
 
 // verify leaves a member that didn't answer a request out until it answers at all; its own status
 // needs no quorum. Each time that it doesn't, the connection may be half open, and is made anew.
-func (e *endpoints) verify(life context.Context, l *link) {
+func (e *endpoints) verify(lifetime context.Context, l *link) {
 	l.mu.Lock()
-	if l.doubted || l.closed || life.Err() != nil {
+	if l.doubted || l.closed || lifetime.Err() != nil {
 		l.mu.Unlock()
 		return
 	}
@@ -267,8 +267,8 @@ func (e *endpoints) verify(life context.Context, l *link) {
 	l.mu.Unlock()
 	go func() {
 		defer e.wg.Done()
-		for life.Err() == nil && !e.answers(life, l) {
-			sleep.For(life, e.timing.probe)
+		for lifetime.Err() == nil && !e.answers(lifetime, l) {
+			sleep.For(lifetime, e.timing.probe)
 		}
 		l.mu.Lock()
 		l.doubted = false
@@ -276,15 +276,15 @@ func (e *endpoints) verify(life context.Context, l *link) {
 	}()
 }
 
-func (e *endpoints) answers(life context.Context, l *link) bool {
-	c, err := l.open(life)
+func (e *endpoints) answers(lifetime context.Context, l *link) bool {
+	c, err := l.open(lifetime)
 	if err != nil {
 		if c != nil && !isAnswer(err) {
 			l.drop(c)
 		}
 		return false
 	}
-	ctx, cancel := context.WithTimeout(life, e.limit(0))
+	ctx, cancel := context.WithTimeout(lifetime, e.limit(0))
 	defer cancel()
 	if _, err := l.status(ctx, c); !isAnswer(err) {
 		l.drop(c)

@@ -18,15 +18,15 @@ import (
 
 // Ledger is one node's access to its cluster's ledger.
 type Ledger struct {
-	opt    Options
-	prefix string
-	timing timing
-	log    *slog.Logger
-	ends   *endpoints
-	feed   *feed.Feed
-	life   context.Context // the ledger's own, no caller's; its goroutines end with it
-	stop   context.CancelFunc
-	wg     sync.WaitGroup
+	opt      Options
+	prefix   string
+	timing   timing
+	log      *slog.Logger
+	ends     *endpoints
+	feed     *feed.Feed
+	lifetime context.Context // the ledger's own, no caller's; its goroutines end with it
+	stop     context.CancelFunc
+	wg       sync.WaitGroup
 
 	session string // tells this life's operations from any other's
 	ops     atomic.Uint64
@@ -84,15 +84,15 @@ func Open(ctx context.Context, opt Options) (*Ledger, error) {
 	if err != nil {
 		return nil, err
 	}
-	life, stop := context.WithCancel(context.Background())
+	lifetime, stop := context.WithCancel(context.Background())
 	l := &Ledger{
-		opt: opt, prefix: opt.keyPrefix(), timing: t, log: opt.Log, ends: ends, feed: feed.New(), life: life, stop: stop,
+		opt: opt, prefix: opt.keyPrefix(), timing: t, log: opt.Log, ends: ends, feed: feed.New(), lifetime: lifetime, stop: stop,
 		session: rand.Text()[:10], stir: make(chan struct{}, 1), moved: make(chan struct{}, 1), turns: newTurns(), newest: past, kept: past,
 	}
 	l.batcher = newBatcher(l.proposeBatch, l.batchDelay, t.attempt)
 	l.saveCredentials()
 	tried := make(chan struct{})
-	l.wg.Go(func() { l.followCredentials(life, tried) })
+	l.wg.Go(func() { l.followCredentials(lifetime, tried) })
 	err = l.fetchFirst(ctx, tried)
 	var unreadable *unreadableError
 	// A process that replaces another one goes on despite a refusal: a holder may need its promises.
@@ -105,11 +105,11 @@ func Open(ctx context.Context, opt Options) (*Ledger, error) {
 	if err != nil && !errors.Is(err, ErrWentBack) {
 		l.log.Warn("etcd is not responding yet; retrying", "err", err)
 	}
-	l.wg.Go(func() { l.follow(life) })
-	l.wg.Go(func() { l.probe(life) })
-	l.wg.Go(func() { l.oversee(life) })
-	l.wg.Go(func() { l.remember(life) })
-	l.wg.Go(func() { l.watchOpen(life) })
+	l.wg.Go(func() { l.follow(lifetime) })
+	l.wg.Go(func() { l.probe(lifetime) })
+	l.wg.Go(func() { l.oversee(lifetime) })
+	l.wg.Go(func() { l.remember(lifetime) })
+	l.wg.Go(func() { l.watchOpen(lifetime) })
 	return l, nil
 }
 

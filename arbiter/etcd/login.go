@@ -24,7 +24,7 @@ import (
 type login struct {
 	user, password string // "" for none
 	timing         timing
-	life           context.Context // ends at close
+	lifetime       context.Context // ends at close
 	stop           context.CancelFunc
 	wg             sync.WaitGroup
 
@@ -55,7 +55,7 @@ var errLoginEnded = errors.New("the connection was closed")
 
 func newLogin(user, password string, t timing) *login {
 	g := &login{user: user, password: password, timing: t}
-	g.life, g.stop = context.WithCancel(context.Background())
+	g.lifetime, g.stop = context.WithCancel(context.Background())
 	return g
 }
 
@@ -92,7 +92,7 @@ func (g *login) await(ctx context.Context, conn *grpc.ClientConn) (string, error
 func (g *login) begin(conn *grpc.ClientConn) *loginAttempt {
 	var pause time.Duration
 	switch last := g.last; {
-	case g.life.Err() != nil:
+	case g.lifetime.Err() != nil:
 		closed := &loginAttempt{done: make(chan struct{}), err: errLoginEnded}
 		close(closed.done)
 		return closed
@@ -105,8 +105,8 @@ func (g *login) begin(conn *grpc.ClientConn) *loginAttempt {
 	attempt, limit := &loginAttempt{done: make(chan struct{})}, g.timing.login<<min(1+g.timeouts, 3)
 	g.last = attempt
 	g.wg.Go(func() {
-		sleep.For(g.life, pause)
-		ctx, cancel := context.WithTimeout(clientv3.WithRequireLeader(g.life), limit)
+		sleep.For(g.lifetime, pause)
+		ctx, cancel := context.WithTimeout(clientv3.WithRequireLeader(g.lifetime), limit)
 		defer cancel()
 		got, err := pb.NewAuthClient(conn).Authenticate(ctx, &pb.AuthenticateRequest{Name: g.user, Password: g.password})
 		if err = rpctypes.Error(err); errors.Is(err, rpctypes.ErrAuthNotEnabled) {

@@ -47,7 +47,7 @@ func TestARefusedTokenCostsOneLogin(t *testing.T) {
 	for i, m := range e.members {
 		before := tokens(l)
 		e.kill(m)
-		must(t, l, arbiter.Beat{Boot: arbitertest.Boot("a")})
+		must(t, l, arbiter.Renew{Boot: arbitertest.Boot("a")})
 		e.start(m)
 		e.until("a request at "+m.name, func(ctx context.Context) bool {
 			_, err := rehearse(ctx, l.ends.links[i])
@@ -150,7 +150,7 @@ func TestASpareThatRefusesIsMoreThanAWarning(t *testing.T) {
 		t.Helper()
 		leadTo(m)
 		e.warns(l, append(words, "a can't use etcd endpoint https://"+spare)...)
-		if must(t, l, arbiter.Beat{Boot: arbitertest.Boot("a")}); l.Status().WentBack {
+		if must(t, l, arbiter.Renew{Boot: arbitertest.Boot("a")}); l.Status().WentBack {
 			t.Errorf("%+v", l.Status())
 		}
 		leadTo(e.members[2])

@@ -46,7 +46,7 @@ func TestALostAnswerIsFoundOut(t *testing.T) {
 	var last arbiter.Record
 	for round, c := range []arbiter.Command{
 		arbiter.Take{Group: "mysql", Boot: arbitertest.Boot("a"), Protection: arbiter.ProtectFence},
-		arbiter.Beat{Boot: arbitertest.Boot("a")},
+		arbiter.Renew{Boot: arbitertest.Boot("a")},
 		arbiter.Release{Group: "mysql", Boot: arbitertest.Boot("a"), Epoch: 1},
 	} {
 		var m *member
@@ -70,14 +70,14 @@ func TestALostAnswerIsFoundOut(t *testing.T) {
 		}
 		last = r
 	}
-	if beat := last.Nodes["a"].Beat; beat != 3 {
-		t.Errorf("a registered, took and beat, once each, and its count is %d", beat)
+	if renewal := last.Nodes["a"].Renewals; renewal != 3 {
+		t.Errorf("a registered, took and beat, once each, and its count is %d", renewal)
 	}
 }
 
 // A beat whose answer is lost for so long that the node's others have pushed it out of what the ledger remembers counts once, whatever is
 // known of it in the end.
-func TestALostBeatThatWasOverwrittenCountsOnce(t *testing.T) {
+func TestALostRenewalThatWasOverwrittenCountsOnce(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	e := startEtcd(t, debianEtcd(t))
@@ -90,8 +90,8 @@ func TestALostBeatThatWasOverwrittenCountsOnce(t *testing.T) {
 		wires, o.Endpoints = append(wires, w), append(o.Endpoints, "http://"+w.Address())
 	}
 	l := opened(t, o)
-	before := must(t, other, arbiter.Register{Boot: arbitertest.Boot("a")}).Nodes["a"].Beat
-	must(t, l, arbiter.Beat{Boot: arbitertest.Boot("a")})
+	before := must(t, other, arbiter.Register{Boot: arbitertest.Boot("a")}).Nodes["a"].Renewals
+	must(t, l, arbiter.Renew{Boot: arbitertest.Boot("a")})
 	for _, w := range wires {
 		w.StallAnswers()
 	}
@@ -99,22 +99,22 @@ func TestALostBeatThatWasOverwrittenCountsOnce(t *testing.T) {
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), patience)
 		defer cancel()
-		_, err := l.Propose(ctx, arbiter.Beat{Boot: arbitertest.Boot("a")})
+		_, err := l.Propose(ctx, arbiter.Renew{Boot: arbitertest.Boot("a")})
 		answered <- err
 	}()
 	e.until("the beat to be carried out", func(ctx context.Context) bool {
 		r, err := other.Read(ctx)
-		return err == nil && r.Nodes["a"].Beat == before+2
+		return err == nil && r.Nodes["a"].Renewals == before+2
 	})
 	for range trailLength {
-		must(t, other, arbiter.Beat{Boot: arbitertest.Boot("a")})
+		must(t, other, arbiter.Renew{Boot: arbitertest.Boot("a")})
 	}
 	for _, w := range wires {
 		w.Heal()
 	}
 	err := <-answered
-	if r, readErr := other.Read(t.Context()); readErr != nil || r.Nodes["a"].Beat != before+2+trailLength {
-		t.Errorf("%d beats were made, and %d count (%v); the lost one: %v", 2+trailLength, r.Nodes["a"].Beat-before, readErr, err)
+	if r, readErr := other.Read(t.Context()); readErr != nil || r.Nodes["a"].Renewals != before+2+trailLength {
+		t.Errorf("%d beats were made, and %d count (%v); the lost one: %v", 2+trailLength, r.Nodes["a"].Renewals-before, readErr, err)
 	}
 }
 
@@ -143,7 +143,7 @@ func TestAWatchSurvivesCompaction(t *testing.T) {
 	e.until("c to miss the quorum", func(context.Context) bool { return !c.Status().Quorum })
 	var last arbiter.Record
 	for range 20 {
-		last = must(t, ls["a"], arbiter.Beat{Boot: arbitertest.Boot("a")})
+		last = must(t, ls["a"], arbiter.Renew{Boot: arbitertest.Boot("a")})
 	}
 	e.compact()
 	for _, w := range wires {
@@ -156,9 +156,9 @@ func TestAWatchSurvivesCompaction(t *testing.T) {
 			if r.Index <= at {
 				t.Fatalf("index %d after %d", r.Index, at)
 			}
-			if at = r.Index; r.Nodes["a"].Beat == last.Nodes["a"].Beat {
+			if at = r.Index; r.Nodes["a"].Renewals == last.Nodes["a"].Renewals {
 				// And it goes on by watching, not only by probing.
-				r := must(t, ls["a"], arbiter.Beat{Boot: arbitertest.Boot("a")})
+				r := must(t, ls["a"], arbiter.Renew{Boot: arbitertest.Boot("a")})
 				for got := range watch {
 					if got.Index == r.Index {
 						return
@@ -203,7 +203,7 @@ func TestAMemberThatHangsIsLeft(t *testing.T) {
 			l.ends.lately = 0 // after a slow answer the ledger rightly waits longer
 			l.ends.mu.Unlock()
 			began := time.Now()
-			must(t, l, arbiter.Beat{Boot: arbitertest.Boot("a")})
+			must(t, l, arbiter.Renew{Boot: arbitertest.Boot("a")})
 			took = time.Since(began)
 		})
 		if took > tier.Limit(l.opt.TTL/4+hops*lag) {
@@ -233,7 +233,7 @@ func TestWithoutAMajorityNothingIsAgreed(t *testing.T) {
 	})
 	e.kill(e.members[0])
 	e.kill(e.members[1])
-	if r, err := try(ls["a"], arbiter.Beat{Boot: arbitertest.Boot("a")}, 2*time.Second); err == nil {
+	if r, err := try(ls["a"], arbiter.Renew{Boot: arbitertest.Boot("a")}, 2*time.Second); err == nil {
 		t.Errorf("one of three agreed on %v", r)
 	}
 	e.until("the status to show it", func(context.Context) bool {
@@ -241,6 +241,6 @@ func TestWithoutAMajorityNothingIsAgreed(t *testing.T) {
 		return !s.Quorum && s.Problem != ""
 	})
 	e.start(e.members[0])
-	must(t, ls["a"], arbiter.Beat{Boot: arbitertest.Boot("a")})
+	must(t, ls["a"], arbiter.Renew{Boot: arbitertest.Boot("a")})
 	e.until("the quorum to be back", func(context.Context) bool { return ls["a"].Status().Quorum })
 }

@@ -232,7 +232,7 @@ func TestAnEtcdThatDeniesItsStatus(t *testing.T) {
 
 	// A request was not answered, so the member is in doubt until it gives a sign of life.
 	link := l.ends.links[0]
-	l.ends.verify(l.life, link)
+	l.ends.verify(l.lifetime, link)
 	e.until("the doubt to end", func(context.Context) bool { return !link.inDoubt() })
 	logins, denied := d.logins.Load(), d.denied.Load()
 	e.until("ten more surveys", func(context.Context) bool { return d.denied.Load() >= denied+10 })
@@ -249,7 +249,7 @@ func TestAnEtcdThatDeniesItsStatus(t *testing.T) {
 		return errors.Is(err, rpctypes.ErrNoSpace)
 	})
 	e.until("a problem that outlasts a read", func(ctx context.Context) bool {
-		if _, err := try(l, arbiter.Beat{Boot: arbitertest.Boot("a")}, 200*time.Millisecond); err == nil {
+		if _, err := try(l, arbiter.Renew{Boot: arbitertest.Boot("a")}, 200*time.Millisecond); err == nil {
 			return false
 		}
 		_, err := l.Read(ctx)

@@ -122,8 +122,8 @@ func (v *view) contradicts(now *view) string {
 func (v *view) olderNode(now *view) string {
 	for name, n := range v.record.Nodes {
 		was, is := v.keys[nodeKey(name)], now.keys[nodeKey(name)]
-		if is.created < was.created && is.created > 0 || is.created == was.created && now.record.Nodes[name].Beat < n.Beat {
-			return fmt.Sprintf("node %s went back to lease renewal %d from %d", name, now.record.Nodes[name].Beat, n.Beat)
+		if is.created < was.created && is.created > 0 || is.created == was.created && now.record.Nodes[name].Renewals < n.Renewals {
+			return fmt.Sprintf("node %s went back to lease renewal %d from %d", name, now.record.Nodes[name].Renewals, n.Renewals)
 		}
 	}
 	return ""

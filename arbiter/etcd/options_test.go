@@ -58,7 +58,7 @@ func TestKnownFlawsOfVersions(t *testing.T) {
 	}
 }
 
-func TestTimingLetsABeatSurviveAMemberThatHangs(t *testing.T) {
+func TestTimingLetsARenewalSurviveAMemberThatHangs(t *testing.T) {
 	for _, ttl := range []time.Duration{minTTL, time.Second, 3 * time.Second, time.Minute} {
 		if tm := timingFor(ttl); tm.attempt > ttl/4 || tm.attempt < minAttempt || tm.wait <= ttl || tm.quorum <= tm.probe {
 			t.Errorf("ttl %v: %+v", ttl, tm)

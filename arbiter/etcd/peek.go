@@ -42,9 +42,9 @@ func peek(ctx context.Context, opt Options, check func(context.Context, *Ledger,
 		return arbiter.Record{}, err
 	}
 	defer ends.close()
-	life, stop := context.WithCancel(ctx)
+	lifetime, stop := context.WithCancel(ctx)
 	defer stop()
-	l := &Ledger{opt: opt, prefix: opt.keyPrefix(), timing: t, log: opt.Log, ends: ends, life: life}
+	l := &Ledger{opt: opt, prefix: opt.keyPrefix(), timing: t, log: opt.Log, ends: ends, lifetime: lifetime}
 	_, now, _, err := l.fetchUnjudged(ctx)
 	if err == nil {
 		err = check(ctx, l, now)

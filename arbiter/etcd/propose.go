@@ -35,7 +35,7 @@ var errJustConnected = errors.New("this node has just connected to the ledger")
 func (l *Ledger) agree(ctx context.Context, seen arbiter.Record, cmd arbiter.Command) (arbiter.Record, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(l.life, cancel)()
+	defer context.AfterFunc(l.lifetime, cancel)()
 	out := l.dispatch(ctx, seen, cmd)
 	if out.err == nil {
 		return out.view.record, out.refusals[0]
@@ -48,8 +48,8 @@ func (l *Ledger) agree(ctx context.Context, seen arbiter.Record, cmd arbiter.Com
 
 // dispatch proposes a command alone, or in a batch.
 func (l *Ledger) dispatch(ctx context.Context, seen arbiter.Record, cmd arbiter.Command) outcome {
-	if _, beat := cmd.(arbiter.Beat); beat {
-		defer l.turns.beat(ctx, l.timing.attempt/2)()
+	if _, renewal := cmd.(arbiter.Renew); renewal {
+		defer l.turns.beginRenewal(ctx, l.timing.attempt/2)()
 	}
 	group, size := batched(seen, cmd)
 	if size == 0 {
@@ -258,7 +258,7 @@ func (l *Ledger) commit(ctx context.Context, t transaction, lost *error) (*view,
 			return nil, false, unknownOr(*lost, ErrWentBack)
 		}
 		var got *clientv3.TxnResponse
-		err := l.ends.ask(ctx, l.life, l.ends.limit(n), func(ctx context.Context, c *clientv3.Client) (err error) {
+		err := l.ends.ask(ctx, l.lifetime, l.ends.limit(n), func(ctx context.Context, c *clientv3.Client) (err error) {
 			got, err = t.send(ctx, c, l.prefix, since.rev)
 			return err
 		})
@@ -277,7 +277,7 @@ func (l *Ledger) commit(ctx context.Context, t transaction, lost *error) (*view,
 		}
 		sleep.For(ctx, between(n))
 		if len(t.puts) > maxOps { // on a slow link, attempts in a row would leave no room for a beat
-			l.turns.beating.await(ctx)
+			l.turns.renewing.await(ctx)
 		}
 	}
 }
@@ -323,7 +323,7 @@ func (l *Ledger) judge(t transaction, v *view, succeeded bool, lost *error, err 
 // sendOnce makes one attempt of a transaction that is no command.
 func (l *Ledger) sendOnce(ctx context.Context, t *transaction, since int64) (*clientv3.TxnResponse, error) {
 	var got *clientv3.TxnResponse
-	err := l.ends.ask(ctx, l.life, 4*l.timing.attempt, func(ctx context.Context, c *clientv3.Client) (err error) {
+	err := l.ends.ask(ctx, l.lifetime, 4*l.timing.attempt, func(ctx context.Context, c *clientv3.Client) (err error) {
 		got, err = t.send(ctx, c, l.prefix, since)
 		return err
 	})

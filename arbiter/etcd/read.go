@@ -64,9 +64,9 @@ func (l *Ledger) Read(ctx context.Context) (arbiter.Record, error) {
 func (l *Ledger) repeat(ctx context.Context, do func(context.Context, *clientv3.Client) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(l.life, cancel)()
+	defer context.AfterFunc(l.lifetime, cancel)()
 	for n := 0; ; n++ {
-		err := l.ends.ask(ctx, l.life, l.ends.limit(n), do)
+		err := l.ends.ask(ctx, l.lifetime, l.ends.limit(n), do)
 		if err == nil {
 			return nil
 		}

@@ -19,7 +19,7 @@ func (l *Ledger) Reconnection() (longest time.Duration, losses uint64) {
 
 // suspectLoss follows a request without an answer. It counts a loss if no member gives its own
 // status either, which needs no quorum: so an election is no loss.
-func (e *endpoints) suspectLoss(life context.Context) {
+func (e *endpoints) suspectLoss(lifetime context.Context) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.asking || e.closed {
@@ -27,7 +27,7 @@ func (e *endpoints) suspectLoss(life context.Context) {
 	}
 	e.asking = true
 	e.wg.Go(func() {
-		if !slices.ContainsFunc(askAll(life, e.links, e.timing.attempt), report.answered) {
+		if !slices.ContainsFunc(askAll(lifetime, e.links, e.timing.attempt), report.answered) {
 			e.losses.Add(1)
 		}
 		e.mu.Lock()

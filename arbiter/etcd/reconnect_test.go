@@ -56,7 +56,7 @@ func overFabric(t *testing.T, user string, test func(t *testing.T, l *Ledger, ne
 		}
 		defer net.Close()
 		l := &Ledger{timing: timingFor(o.TTL)}
-		l.life, l.stop = context.WithCancel(t.Context())
+		l.lifetime, l.stop = context.WithCancel(t.Context())
 		var err error
 		if l.ends, err = newEndpoints(&o, l.timing); err != nil {
 			t.Fatal(err)
@@ -111,7 +111,7 @@ func TestTheCrashOfEtcdsLeaderIsNoLoss(t *testing.T) {
 	})
 }
 
-func TestALoginAtADeadMemberCostsNoBeat(t *testing.T) {
+func TestALoginAtADeadMemberCostsNoRenewal(t *testing.T) {
 	overFabric(t, "solevip", func(t *testing.T, _ *Ledger, net *arbitertest.Fabric, _ *shell, o arbitertest.Outage) {
 		sever(net, "m0")
 		ctx, cancel := context.WithTimeout(t.Context(), o.TTL/4)

@@ -73,7 +73,7 @@ func (e *members) reports(l *Ledger, code problem.Code, text string) {
 func (e *members) renews(l *Ledger) {
 	e.t.Helper()
 	e.until("a renewal", func(context.Context) bool {
-		_, err := try(l, arbiter.Beat{Boot: arbitertest.Boot("a")}, time.Second)
+		_, err := try(l, arbiter.Renew{Boot: arbitertest.Boot("a")}, time.Second)
 		return err == nil
 	})
 }

@@ -40,7 +40,7 @@ func TestTLSAndAUserOfItsOwn(t *testing.T) {
 	o.TLS, o.User, o.Password = e.tls, "solevip", "secret"
 	l := opened(t, o)
 	must(t, l, arbiter.Register{Boot: arbitertest.Boot("a")})
-	r := must(t, l, arbiter.Beat{Boot: arbitertest.Boot("a")})
+	r := must(t, l, arbiter.Renew{Boot: arbitertest.Boot("a")})
 	for got := range l.Watch(t.Context()) {
 		if got.Index >= r.Index {
 			break
@@ -71,7 +71,7 @@ func TestTLSAndAUserOfItsOwn(t *testing.T) {
 			return
 		}
 		defer l.Close()
-		if _, err := try(l, arbiter.Beat{Boot: arbitertest.Boot("a")}, time.Second); err == nil {
+		if _, err := try(l, arbiter.Renew{Boot: arbitertest.Boot("a")}, time.Second); err == nil {
 			t.Error("a node without a certificate was heard")
 		}
 	})

@@ -65,7 +65,7 @@ func changeThousands(t *testing.T, binary string) {
 	e.until("a large request accepted", func(ctx context.Context) bool { return askSize(ctx, l).accepted > 2<<20 })
 	was, is := arbitertest.Boot("a"), arbitertest.Boot("a")
 	is.Kernel = "rebooted"
-	r := must(t, l, arbiter.Register{Boot: is, Seen: l.known().record.Nodes["a"].Beat})
+	r := must(t, l, arbiter.Register{Boot: is, Seen: l.known().record.Nodes["a"].Renewals})
 	if len(r.Groups) != 5000 || r.Involves(was) {
 		t.Errorf("the former boot holds %d of %d groups", len(r.HeldBy(was)), len(r.Groups))
 	}

@@ -89,6 +89,6 @@ func TestAnEtcdThatFillsUp(t *testing.T) {
 		_, err := c.AlarmDisarm(ctx, &clientv3.AlarmMember{})
 		return err == nil
 	})
-	must(t, a, arbiter.Beat{Boot: arbitertest.Boot("a")})
+	must(t, a, arbiter.Renew{Boot: arbitertest.Boot("a")})
 	e.until("well again", func(ctx context.Context) bool { return a.Status().Quorum && !warned(ctx) })
 }

@@ -27,7 +27,7 @@ func TestANodeThatJustConnectedTakesNothingWhileAMemberIsMissing(t *testing.T) {
 	if _, err := try(l, take, 2*l.timing.attempt); !errors.Is(err, arbiter.ErrNotProposed) {
 		t.Fatalf("a take without %s: %v", m.name, err)
 	}
-	must(t, l, arbiter.Beat{Boot: self})
+	must(t, l, arbiter.Renew{Boot: self})
 
 	o := testOptions(t, e, time.Hour, "started", "b")
 	o.Endpoints = slices.Delete(slices.Clone(o.Endpoints), slices.Index(e.members, m), slices.Index(e.members, m)+1)

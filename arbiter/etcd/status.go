@@ -67,7 +67,7 @@ func (l *Ledger) Status() Status {
 		s.Ledger, s.Index = l.newest.meta.ID, l.newest.index()
 	}
 	answered := !l.answered.IsZero() && time.Since(l.answered) < l.timing.quorum
-	s.Quorum = answered && !l.doubt && !s.WentBack && !l.survey.full && l.refusal == nil && l.life.Err() == nil
+	s.Quorum = answered && !l.doubt && !s.WentBack && !l.survey.full && l.refusal == nil && l.lifetime.Err() == nil
 	s.Quorum = s.Quorum && l.uncreated == nil
 	s.Seats = slices.Clone(l.survey.seats)
 	if answered {
@@ -82,7 +82,7 @@ func (l *Ledger) Status() Status {
 func (l *Ledger) grave(answered bool) []problem.Problem {
 	var p problem.Problem
 	switch _, unreadable := errors.AsType[*unreadableError](l.trouble); {
-	case l.life.Err() != nil:
+	case l.lifetime.Err() != nil:
 		p = problem.Problem{Code: problem.NoQuorum, What: "closed"}
 	case l.wentBack != "":
 		p = problem.Problem{

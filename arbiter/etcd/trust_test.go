@@ -120,8 +120,8 @@ func TestARestoredLedgerIsRefusedUntilConfirmed(t *testing.T) {
 		}
 	}
 	e.restore(old)
-	refuses(t, e, ls["a"], arbiter.Beat{Boot: a})
-	refuses(t, e, ls["b"], arbiter.Beat{Boot: b})
+	refuses(t, e, ls["a"], arbiter.Renew{Boot: a})
+	refuses(t, e, ls["b"], arbiter.Renew{Boot: b})
 	ls["a"].mu.Lock()
 	noticed := ls["a"].since
 	ls["a"].mu.Unlock()
@@ -132,7 +132,7 @@ func TestARestoredLedgerIsRefusedUntilConfirmed(t *testing.T) {
 		t.Fatal(err)
 	}
 	ls["b"] = opened(t, again)
-	refuses(t, e, ls["b"], arbiter.Beat{Boot: b})
+	refuses(t, e, ls["b"], arbiter.Renew{Boot: b})
 	select {
 	case got := <-watch:
 		t.Errorf("a ledger that went back is shown: %+v", got)
@@ -144,7 +144,7 @@ func TestARestoredLedgerIsRefusedUntilConfirmed(t *testing.T) {
 		t.Errorf("confirmed after %v: a holder may have %v left", waited, ls["a"].timing.wait)
 	}
 	e.until("b to follow the confirmed ledger", func(context.Context) bool { return !ls["b"].Status().WentBack })
-	got := must(t, ls["b"], arbiter.Beat{Boot: b})
+	got := must(t, ls["b"], arbiter.Renew{Boot: b})
 	g := got.Groups["mysql"]
 	if !g.Holder.IsZero() || g.Suspect != b || g.Epoch <= r.Groups["mysql"].Epoch {
 		t.Errorf("after the confirmation %+v: want b, which held it last, as the suspect, and an epoch above %d", g, r.Groups["mysql"].Epoch)
@@ -170,7 +170,7 @@ func TestAnEmptiedEtcdIsNoNewLedger(t *testing.T) {
 	must(t, ls["a"], arbiter.Register{Boot: a})
 	must(t, ls["a"], arbiter.Take{Group: "mysql", Boot: a, Protection: arbiter.ProtectFence})
 	e.restore("")
-	refuses(t, e, ls["a"], arbiter.Beat{Boot: a})
+	refuses(t, e, ls["a"], arbiter.Renew{Boot: a})
 
 	// A node without a memory makes a new ledger, and takes nothing too early. Its wait must
 	// outlast the registration and the restart.
@@ -285,7 +285,7 @@ func TestLeftoversAreCleanedButWhatMatters(t *testing.T) {
 		}
 	}
 	// The others notice, a removed node may come back, and a token is never given out twice.
-	if _, err := try(ls["c"], arbiter.Beat{Boot: arbitertest.Boot("c")}, patience); arbiter.RefusedAs(err) != arbiter.Unregistered {
+	if _, err := try(ls["c"], arbiter.Renew{Boot: arbitertest.Boot("c")}, patience); arbiter.RefusedAs(err) != arbiter.Unregistered {
 		t.Errorf("beat of a removed node: %v", err)
 	}
 	must(t, ls["c"], arbiter.Register{Boot: arbitertest.Boot("c")})

@@ -7,13 +7,13 @@ import (
 
 // turns keeps a node's beats and batches apart. Both depend on the node's key and write it, so they
 // would break each other's conditions. It only saves attempts: the conditions decide.
-type turns struct{ beating, batching busy }
+type turns struct{ renewing, batching busy }
 
 func newTurns() turns { return turns{make(busy, 1), make(busy, 1)} }
 
-// beat waits a little for a large batch that is under way. No other begins until done is called.
-func (t turns) beat(ctx context.Context, patience time.Duration) (done func()) {
-	done = t.beating.begin()
+// beginRenewal waits a little for a large batch that is under way. No other begins until done is called.
+func (t turns) beginRenewal(ctx context.Context, patience time.Duration) (done func()) {
+	done = t.renewing.begin()
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	t.batching.await(ctx)
@@ -23,7 +23,7 @@ func (t turns) beat(ctx context.Context, patience time.Duration) (done func()) {
 // batch waits for a beat that is under way, unless it is a single command.
 func (t turns) batch(ctx context.Context, commands int) (done func()) {
 	if commands > 1 {
-		t.beating.await(ctx)
+		t.renewing.await(ctx)
 	}
 	if commands > maxOps {
 		return t.batching.begin()

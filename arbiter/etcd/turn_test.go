@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestABeatWaitsALittleAndThenComesFirst(t *testing.T) {
+func TestARenewalWaitsALittleAndThenComesFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		turns, begun := newTurns(), time.Now()
 		at := func(what string, want time.Duration) {
@@ -15,11 +15,11 @@ func TestABeatWaitsALittleAndThenComesFirst(t *testing.T) {
 			}
 		}
 		small := turns.batch(t.Context(), 2)
-		turns.beat(t.Context(), time.Second)()
+		turns.beginRenewal(t.Context(), time.Second)()
 		at("a beat beside a small batch", 0)
 		small()
 		large := turns.batch(t.Context(), 1000)
-		time.AfterFunc(time.Second, turns.beat(t.Context(), time.Second))
+		time.AfterFunc(time.Second, turns.beginRenewal(t.Context(), time.Second))
 		large()
 		turns.batch(t.Context(), 1)()
 		at("a beat beside a large batch, and then a single command,", time.Second)

@@ -54,7 +54,7 @@ func pair(t *testing.T) (db1, db2 *cert.TLS) {
 }
 
 var (
-	fromDB1 = claim.PromiseRequest{Boot: arbiter.Boot{Node: "db1"}, Era: 1, Beat: 7, Up: 2}
+	fromDB1 = claim.PromiseRequest{Boot: arbiter.Boot{Node: "db1"}, Era: 1, Renewals: 7, Up: 2}
 	byDB2   = claim.Promise{Boot: arbiter.Boot{Node: "db2"}}
 )
 
@@ -71,10 +71,10 @@ func options(own *cert.TLS, peer string, ln net.Listener) Options {
 }
 
 // serve runs a server whose only peer is db1.
-func serve(t *testing.T, own *cert.TLS, heir Heir) net.Listener {
+func serve(t *testing.T, own *cert.TLS, successor Successor) net.Listener {
 	ln := listen(t)
 	var wg sync.WaitGroup
-	wg.Go(func() { NewServer(options(own, "db1", ln), heir).Serve(t.Context(), ln) })
+	wg.Go(func() { NewServer(options(own, "db1", ln), successor).Serve(t.Context(), ln) })
 	t.Cleanup(wg.Wait)
 	return ln
 }
@@ -116,29 +116,29 @@ func TestOnlyTheNamedMembersAskAndAnswer(t *testing.T) {
 	db1, db2, db3, shop1, shop2 := own.node("db1"), own.node("db2"), own.node("db3"), other.node("db1"), other.node("db2")
 	tenant1, tenant2 := shared.tenant("orders", "db1"), shared.tenant("orders", "db2")
 	for name, row := range map[string]struct {
-		asker, heir       *cert.TLS
+		asker, successor  *cert.TLS
 		cluster, as, want string
 	}{
-		"members":                      {asker: db1, heir: db2},
-		"members of a renamed cluster": {asker: shop1, heir: shop2},
-		"tenants":                      {asker: tenant1, heir: tenant2},
-		"in another node's name":       {asker: db1, heir: db2, as: "db3", want: `for node "db1", not for "db3"`},
-		"an unlisted node asks":        {asker: db3, heir: db2, as: "db3", want: `no other member "db3"`},
-		"another node answers":         {asker: db1, heir: db3, want: `for node "db3"`},
-		"another authority answers":    {asker: db1, heir: twin.node("db2"), want: "different certificate authorities"},
-		"another authority asks":       {asker: trusting(twin.node("db1")), heir: db2, want: " "},
-		"another cluster's file asks":  {asker: db1, heir: db2, cluster: "shop", want: `belongs to cluster "orders"`},
-		"another cluster asks":         {asker: trusting(shop1), heir: trusting(db2), want: " "},
-		"another cluster answers":      {asker: trusting(db1), heir: trusting(shop2), want: `not for cluster "orders"`},
-		"another tenant asks":          {asker: shared.tenant("shop", "db1"), heir: tenant2, want: " "},
-		"another tenant answers":       {asker: tenant1, heir: shared.tenant("shop", "db2"), want: `for cluster "shop"`},
-		"an arbiter answers a tenant":  {asker: tenant1, heir: shared.node("db2"), want: "names no cluster"},
+		"members":                      {asker: db1, successor: db2},
+		"members of a renamed cluster": {asker: shop1, successor: shop2},
+		"tenants":                      {asker: tenant1, successor: tenant2},
+		"in another node's name":       {asker: db1, successor: db2, as: "db3", want: `for node "db1", not for "db3"`},
+		"an unlisted node asks":        {asker: db3, successor: db2, as: "db3", want: `no other member "db3"`},
+		"another node answers":         {asker: db1, successor: db3, want: `for node "db3"`},
+		"another authority answers":    {asker: db1, successor: twin.node("db2"), want: "different certificate authorities"},
+		"another authority asks":       {asker: trusting(twin.node("db1")), successor: db2, want: " "},
+		"another cluster's file asks":  {asker: db1, successor: db2, cluster: "shop", want: `belongs to cluster "orders"`},
+		"another cluster asks":         {asker: trusting(shop1), successor: trusting(db2), want: " "},
+		"another cluster answers":      {asker: trusting(db1), successor: trusting(shop2), want: `not for cluster "orders"`},
+		"another tenant asks":          {asker: shared.tenant("shop", "db1"), successor: tenant2, want: " "},
+		"another tenant answers":       {asker: tenant1, successor: shared.tenant("shop", "db2"), want: `for cluster "shop"`},
+		"an arbiter answers a tenant":  {asker: tenant1, successor: shared.node("db2"), want: "names no cluster"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var asked atomic.Int32
 			req := fromDB1
 			req.Boot.Node = cmp.Or(row.as, "db1")
-			c := client(t, row.asker, serve(t, row.heir, func(_ context.Context, got claim.PromiseRequest) (claim.Promise, error) {
+			c := client(t, row.asker, serve(t, row.successor, func(_ context.Context, got claim.PromiseRequest) (claim.Promise, error) {
 				if asked.Add(1); got != req {
 					t.Errorf("request %+v", got)
 				}

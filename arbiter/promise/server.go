@@ -18,19 +18,19 @@ import (
 	"github.com/solevip/solevip/internal/text/printable"
 )
 
-// Heir answers a request whose sender is authenticated.
-type Heir func(context.Context, claim.PromiseRequest) (claim.Promise, error)
+// Successor answers a request whose sender is authenticated.
+type Successor func(context.Context, claim.PromiseRequest) (claim.Promise, error)
 
 // Server answers the other members. It logs nothing: the member that is refused reports why.
 type Server struct {
-	opt   Options
-	heir  Heir
-	conns map[string]*limit.Pool // by node; "" has the nodes that the file doesn't list
+	opt       Options
+	successor Successor
+	conns     map[string]*limit.Pool // by node; "" has the nodes that the file doesn't list
 }
 
-// NewServer returns a server that passes requests to heir.
-func NewServer(o Options, heir Heir) *Server {
-	s := &Server{opt: o, heir: heir, conns: map[string]*limit.Pool{"": {Max: maxConns, PreferNew: true}}}
+// NewServer returns a server that passes requests to successor.
+func NewServer(o Options, successor Successor) *Server {
+	s := &Server{opt: o, successor: successor, conns: map[string]*limit.Pool{"": {Max: maxConns, PreferNew: true}}}
 	for name := range o.Peers {
 		s.conns[name] = &limit.Pool{Max: maxConns, PreferNew: true}
 	}
@@ -145,5 +145,5 @@ func (s *Server) answer(ctx context.Context, from string, req request) (none cla
 	}
 	ctx, cancel := context.WithTimeout(ctx, serverLimit)
 	defer cancel()
-	return s.heir(ctx, *req.Ask)
+	return s.successor(ctx, *req.Ask)
 }

@@ -53,8 +53,8 @@ func (q *quorum) dialer(name string) func(context.Context, string) (net.Conn, er
 func renew(ctx context.Context, l *remote.Ledger, agreed *atomic.Int64, lost func(error)) {
 	for granted := time.Now(); ctx.Err() == nil; {
 		sent := time.Now()
-		limit, cancel := context.WithTimeout(ctx, l.BeatTimeout())
-		_, err := l.Propose(limit, arbiter.Beat{Boot: boot("db1")})
+		limit, cancel := context.WithTimeout(ctx, l.RenewalTimeout())
+		_, err := l.Propose(limit, arbiter.Renew{Boot: boot("db1")})
 		cancel()
 		if time.Since(granted) >= guestTTL {
 			lost(err)
@@ -221,7 +221,7 @@ func TestACrowdStaysInTouch(t *testing.T) {
 		crowd := q.crowdOf(t, 110)
 		for range 60 {
 			time.Sleep(200 * time.Millisecond)
-			propose(t, crowd[0], arbiter.Beat{Boot: boot("db1")})
+			propose(t, crowd[0], arbiter.Renew{Boot: boot("db1")})
 			for i, l := range crowd[:2] {
 				if s := l.Status(); len(s.Warnings) > 0 || !s.Quorum {
 					t.Fatalf("guest %d has the status %+v", i, s)
@@ -283,7 +283,7 @@ func TestFollowersShieldAnOverloadedLeader(t *testing.T) {
 		if n := turnedAway(arbiter.Release{Group: "g", Boot: boot("db1"), Epoch: 1}); n > 0 {
 			t.Errorf("%d releases were turned away", n)
 		}
-		if n := turnedAway(arbiter.Beat{Boot: boot("db1")}); n == 0 || n == 60 {
+		if n := turnedAway(arbiter.Renew{Boot: boot("db1")}); n == 0 || n == 60 {
 			t.Errorf("%d of 60 beats were turned away", n)
 		}
 		q.delay.Store(0)

@@ -22,7 +22,7 @@ func body(t *testing.T, v any) json.RawMessage {
 
 // A hundred clusters of two nodes beat through the same arbiters. Every beat is counted, and those
 // of a tick share entries of the log.
-func TestAFleetBeatsInBatches(t *testing.T) {
+func TestAFleetRenewsInBatches(t *testing.T) {
 	virtual(t, guestTTL, func(t *testing.T, q *quorum) {
 		const clusters, ticks = 100, 5
 		var nodes []fleetNode
@@ -34,15 +34,15 @@ func TestAFleetBeatsInBatches(t *testing.T) {
 		each(nodes, func(n fleetNode) { propose(t, n.ledger, arbiter.Register{Boot: boot(n.name)}) })
 		probe := q.guest("probe", "x")
 		propose(t, probe, arbiter.Register{Boot: boot("x")})
-		began := propose(t, probe, arbiter.Beat{Boot: boot("x")}).Index
+		began := propose(t, probe, arbiter.Renew{Boot: boot("x")}).Index
 		for range ticks {
-			each(nodes, func(n fleetNode) { propose(t, n.ledger, arbiter.Beat{Boot: boot(n.name)}) })
+			each(nodes, func(n fleetNode) { propose(t, n.ledger, arbiter.Renew{Boot: boot(n.name)}) })
 		}
-		if entries := propose(t, probe, arbiter.Beat{Boot: boot("x")}).Index - began - 1; entries != ticks {
+		if entries := propose(t, probe, arbiter.Renew{Boot: boot("x")}).Index - began - 1; entries != ticks {
 			t.Errorf("%d ticks of %d nodes took %d entries, want one each", ticks, len(nodes), entries)
 		}
 		each(nodes, func(n fleetNode) {
-			if r := read(t, n.ledger); len(r.Nodes) != 2 || r.Nodes[n.name].Beat != ticks+1 {
+			if r := read(t, n.ledger); len(r.Nodes) != 2 || r.Nodes[n.name].Renewals != ticks+1 {
 				t.Errorf("%s: %+v, want 2 nodes with %d beats", n.name, r.Nodes, ticks+1)
 			}
 		})
@@ -68,13 +68,13 @@ func each(nodes []fleetNode, do func(fleetNode)) {
 }
 
 // A beat alone waits for company no longer than a few milliseconds.
-func TestABeatAloneIsQuick(t *testing.T) {
+func TestARenewalAloneIsQuick(t *testing.T) {
 	virtual(t, guestTTL, func(t *testing.T, q *quorum) {
 		l := q.guest("shop", "db1")
 		propose(t, l, arbiter.Register{Boot: boot("db1")})
 		for range 50 {
 			at := time.Now()
-			propose(t, l, arbiter.Beat{Boot: boot("db1")})
+			propose(t, l, arbiter.Renew{Boot: boot("db1")})
 			if took := time.Since(at); took > 5*time.Millisecond {
 				t.Errorf("a beat took %v", took)
 			}

@@ -35,7 +35,7 @@ func TestAClusterIsToldOfAnArbitersFullDisk(t *testing.T) {
 		_ = os.WriteFile(junk, make([]byte, 4<<20), 0o600) // it ends at the last byte
 		until(t, "the full disk", func() bool { return hasProblem(l, problem.StateDiskFull) && !l.Status().Seats[0].Reached })
 		for range 100 {
-			propose(t, l, arbiter.Beat{Boot: boot("db1")})
+			propose(t, l, arbiter.Renew{Boot: boot("db1")})
 			time.Sleep(guestTTL / 40)
 		}
 		if err := os.Remove(junk); err != nil {

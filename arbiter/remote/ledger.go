@@ -19,7 +19,7 @@ type Ledger struct {
 	posts []*post
 	// underway counts commands. An arbiter takes only so many at once, and must have room for a beat.
 	underway chan struct{}
-	life     context.Context // the ledger's own, no caller's
+	lifetime context.Context // the ledger's own, no caller's
 	stop     context.CancelFunc
 	wg       sync.WaitGroup
 
@@ -51,7 +51,7 @@ func Open(o Options) (*Ledger, error) {
 		return nil, err
 	}
 	l := &Ledger{o: o, feed: feed.New(), memory: m, underway: make(chan struct{}, wire.MaxPending/2), pace: pace{granted: time.Now()}}
-	l.life, l.stop = context.WithCancel(context.Background())
+	l.lifetime, l.stop = context.WithCancel(context.Background())
 	l.reign, l.depose = context.WithCancel(context.Background())
 	for _, a := range o.Arbiters {
 		p := &post{address: a, wake: make(chan struct{}, 1)}
@@ -62,12 +62,12 @@ func Open(o Options) (*Ledger, error) {
 		l.posts = append(l.posts, p)
 	}
 	for _, p := range l.posts {
-		l.wg.Go(func() { l.attend(l.life, p) })
-		l.wg.Go(func() { l.watchRenewal(l.life, p) })
+		l.wg.Go(func() { l.attend(l.lifetime, p) })
+		l.wg.Go(func() { l.watchRenewal(l.lifetime, p) })
 	}
-	l.wg.Go(func() { l.openFeed(l.life) })
-	l.wg.Go(func() { l.look(l.life) })
-	l.wg.Go(func() { l.hurry(l.life) })
+	l.wg.Go(func() { l.openFeed(l.lifetime) })
+	l.wg.Go(func() { l.noticeSilentArbiters(l.lifetime) })
+	l.wg.Go(func() { l.hurry(l.lifetime) })
 	return l, nil
 }
 
@@ -113,8 +113,8 @@ func (l *Ledger) sameLedger(id string) error {
 	return err
 }
 
-// look notices arbiters that have fallen silent.
-func (l *Ledger) look(ctx context.Context) {
+// noticeSilentArbiters notices arbiters that have fallen silent.
+func (l *Ledger) noticeSilentArbiters(ctx context.Context) {
 	for ctx.Err() == nil {
 		l.choose()
 		next := firstHeartbeat / 5
@@ -123,7 +123,7 @@ func (l *Ledger) look(ctx context.Context) {
 			if v := to.view(); v.beacon.Leads {
 				next = max(v.litFor, v.heartbeat/5)
 			} else { // the leader may be heard again at any time
-				next = to.beat() / 5
+				next = to.heartbeatOrDefault() / 5
 			}
 		}
 		wire.Pause(ctx, reign.Done(), next)

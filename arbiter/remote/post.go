@@ -44,7 +44,7 @@ type post struct {
 // firstHeartbeat is assumed until an arbiter has told its own: the longest that there is.
 const firstHeartbeat = 500 * time.Millisecond
 
-func (p *post) beat() time.Duration {
+func (p *post) heartbeatOrDefault() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.heartbeat > 0 {
@@ -104,7 +104,7 @@ const (
 
 // patience is how long a connection may be silent before it's given up.
 func (p *post) patience() time.Duration {
-	return max(leastPatience, 4*p.beat()) + 2*p.view().beacon.Every
+	return max(leastPatience, 4*p.heartbeatOrDefault()) + 2*p.view().beacon.Every
 }
 
 // expect finds an arbiter silent when nothing follows a request for a while. Where beacons are rare,
@@ -125,7 +125,7 @@ func (l *Ledger) expect(p *post, limit time.Duration) (answered func() bool) {
 
 // attend listens to an arbiter until the ledger is closed.
 func (l *Ledger) attend(ctx context.Context, p *post) {
-	b := p.beat() / 2
+	b := p.heartbeatOrDefault() / 2
 	for ctx.Err() == nil {
 		begun := time.Now()
 		err := p.link.Stream(ctx, wire.AskWatch, func(raw json.RawMessage, r *arbiter.Record) error { return l.heard(p, raw, r) })
@@ -147,7 +147,7 @@ func (l *Ledger) attend(ctx context.Context, p *post) {
 			l.o.Log.Info("lost the connection to an arbiter", "address", p.address, "err", err)
 		}
 		if served && !crowded || time.Since(begun) > 2*longestPause {
-			b = p.beat() / 2
+			b = p.heartbeatOrDefault() / 2
 		}
 		wire.Pause(ctx, p.wake, b/2+rand.N(b/2)) // not all nodes of all clusters at once
 		b = min(2*b, longestPause)

@@ -22,11 +22,11 @@ func (l *Ledger) Propose(ctx context.Context, cmd arbiter.Command) (arbiter.Reco
 	if err := seen.Proposable(l.o.Node, cmd); err != nil {
 		return arbiter.Record{}, err
 	}
-	_, beat := cmd.(arbiter.Beat)
-	if err := l.spare(ctx, seen, beat); err != nil {
+	_, renewal := cmd.(arbiter.Renew)
+	if err := l.spare(ctx, seen, renewal); err != nil {
 		return arbiter.Record{}, fmt.Errorf("%v: %w", cmd, err)
 	}
-	if beat {
+	if renewal {
 		defer time.AfterFunc(l.o.TTL/8, l.closeOrphans).Stop()
 	} else {
 		select {
@@ -38,9 +38,9 @@ func (l *Ledger) Propose(ctx context.Context, cmd arbiter.Command) (arbiter.Reco
 	}
 	sent := time.Now()
 	_, reign := l.route()
-	a, err := l.repeat(ctx, wire.Repeatable(cmd), l.affordable(seen, beat), wire.AskPropose, wire.Proposal{Command: arbiter.Encode(cmd)})
+	a, err := l.repeat(ctx, wire.Repeatable(cmd), l.affordable(seen, renewal), wire.AskPropose, wire.Proposal{Command: arbiter.Encode(cmd)})
 	if wire.TurnedAway(err) || err != nil && !errors.Is(err, arbiter.ErrNotProposed) && l.crowded() && reign.Err() == nil {
-		l.backOff(seen, beat, err)
+		l.backOff(seen, renewal, err)
 	}
 	if err != nil {
 		return arbiter.Record{}, fmt.Errorf("%v: %w", cmd, err)
@@ -66,11 +66,11 @@ func (l *Ledger) Read(ctx context.Context) (arbiter.Record, error) {
 func (l *Ledger) repeat(ctx context.Context, harmless bool, silence time.Duration, what string, body any) (wire.Agreed, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(l.life, cancel)()
+	defer context.AfterFunc(l.lifetime, cancel)()
 	a, err := wire.Repeat(ctx, harmless, func() (wire.Try, error) {
 		to, reign := l.route()
 		if to == nil {
-			return wire.Try{Reign: reign, Beat: firstHeartbeat}, nil
+			return wire.Try{Reign: reign, Heartbeat: firstHeartbeat}, nil
 		}
 		ask := func(ctx context.Context) (wire.Agreed, error) {
 			answered := l.expect(to, silence)
@@ -81,7 +81,7 @@ func (l *Ledger) repeat(ctx context.Context, harmless bool, silence time.Duratio
 			return a, err
 		}
 		// The more guests an arbiter has, the longer each waits before it tries again.
-		return wire.Try{Ask: ask, Reign: reign, Beat: max(to.beat(), to.view().beacon.Every/2)}, nil
+		return wire.Try{Ask: ask, Reign: reign, Heartbeat: max(to.heartbeatOrDefault(), to.view().beacon.Every/2)}, nil
 	})
 	switch {
 	case err == nil:
@@ -97,19 +97,19 @@ func (l *Ledger) repeat(ctx context.Context, harmless bool, silence time.Duratio
 // arbiter that only paused may answer yet. Any other, and any at an arbiter that is well but leads no
 // more, has a heartbeat left to be answered.
 func attempt(ctx context.Context, to *post, reign context.Context, harmless bool, what string, body any) (wire.Agreed, error) {
-	beat, begun := to.beat(), time.Now()
+	renewal, begun := to.heartbeatOrDefault(), time.Now()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if harmless {
-		ctx, cancel = context.WithTimeout(ctx, max(2*beat, firstHeartbeat)+to.view().beacon.Every)
+		ctx, cancel = context.WithTimeout(ctx, max(2*renewal, firstHeartbeat)+to.view().beacon.Every)
 		defer cancel()
 	}
 	defer context.AfterFunc(reign, func() {
 		if harmless && !to.view().lit {
-			time.AfterFunc(max(0, beat/2-time.Since(begun)), cancel)
+			time.AfterFunc(max(0, renewal/2-time.Since(begun)), cancel)
 			return
 		}
-		time.AfterFunc(beat, cancel)
+		time.AfterFunc(renewal, cancel)
 	})()
 	var a wire.Agreed
 	err := to.link.Call(ctx, what, body, &a)

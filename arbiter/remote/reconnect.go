@@ -19,7 +19,7 @@ import (
 // hurry), but not if it runs an earlier release, or if the arbiter is busy.
 func (l *Ledger) Reconnection() (longest time.Duration, losses uint64) {
 	for _, p := range l.posts {
-		giveUp, again := max(p.patience(), wire.GreetLimit), max(wire.GreetLimit, electionTakes*p.beat())
+		giveUp, again := max(p.patience(), wire.GreetLimit), max(wire.GreetLimit, electionTakes*p.heartbeatOrDefault())
 		longest = max(longest, giveUp+longestPause+again)
 	}
 	l.mu.Lock()
@@ -31,14 +31,14 @@ func (l *Ledger) Reconnection() (longest time.Duration, losses uint64) {
 // silence can get it fenced. The arbiters take turns and each node has its own rhythm, so thousands
 // of holders don't all dial an arbiter in the moment of its return.
 func (l *Ledger) hurry(ctx context.Context) {
-	beat := l.o.TTL / 4
+	renewal := l.o.TTL / 4
 	for turn := rand.N(len(l.posts)); ctx.Err() == nil; {
 		_, reign := l.route()
 		if !l.urgent() {
 			wire.Pause(ctx, reign.Done(), l.o.TTL)
 			continue
 		}
-		wire.Pause(ctx, nil, beat-rand.N(beat/4+1))
+		wire.Pause(ctx, nil, renewal-rand.N(renewal/4+1))
 		for range l.posts {
 			turn = (turn + 1) % len(l.posts)
 			if !l.urgent() || l.posts[turn].retry() {

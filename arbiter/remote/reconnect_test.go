@@ -38,7 +38,7 @@ func TestANodeIsBackWithinItsReconnection(t *testing.T) {
 				}
 				o := arbitertest.Outage{TTL: guestTTL, Cut: func() { cutFrom(q.names) }, Heal: func() { q.net.Heal(q.names[2]) }}
 				o.Renew = func(ctx context.Context) error {
-					_, err := l.Propose(ctx, arbiter.Beat{Boot: boot("db1")})
+					_, err := l.Propose(ctx, arbiter.Renew{Boot: boot("db1")})
 					return err
 				}
 				for length := time.Second; length < 20*time.Second; length = length * 7 / 4 {
@@ -63,15 +63,15 @@ func TestAnElectionOfTheArbitersIsNoLoss(t *testing.T) {
 		time.Sleep(guestTTL)
 		_, before := l.Reconnection()
 		q.kill(q.leader())
-		propose(t, l, arbiter.Beat{Boot: boot("db1")})
+		propose(t, l, arbiter.Renew{Boot: boot("db1")})
 		if _, losses := l.Reconnection(); losses != before {
 			t.Errorf("%d losses", losses-before)
 		}
 	})
 }
 
-func TestOnlyAHolderDialsOnceABeat(t *testing.T) {
-	const beat, beats = guestTTL / 4, 40
+func TestOnlyAHolderDialsOnceARenewal(t *testing.T) {
+	const renewal, renewals = guestTTL / 4, 40
 	refuse := func() (net.Conn, error) { return nil, errors.New("connection refused") }
 	hangUp := func() (net.Conn, error) {
 		here, there := net.Pipe()
@@ -83,7 +83,7 @@ func TestOnlyAHolderDialsOnceABeat(t *testing.T) {
 		answer      func() (net.Conn, error)
 		least, most int64 // dials; the usual pauses of 2.5 to 5 s make 36 at most
 	}{
-		{"a holder whose arbiters are down", true, refuse, beats, 3 * beats / 2},
+		{"a holder whose arbiters are down", true, refuse, renewals, 3 * renewals / 2},
 		{"a backup whose arbiters are down", false, refuse, 15, 36},
 		{"a holder whose arbiters have no time for a handshake", true, hangUp, 15, 36},
 	} {
@@ -107,9 +107,9 @@ func TestOnlyAHolderDialsOnceABeat(t *testing.T) {
 				}
 				synctest.Sleep(15 * time.Second)
 				dials.Store(0)
-				time.Sleep(beats * beat)
+				time.Sleep(renewals * renewal)
 				if n := dials.Load(); n < row.least || n > row.most {
-					t.Errorf("%d dials in %d beats, want %d to %d", n, beats, row.least, row.most)
+					t.Errorf("%d dials in %d beats, want %d to %d", n, renewals, row.least, row.most)
 				}
 			})
 		})
@@ -141,7 +141,7 @@ func TestAHolderIsBackSoonWhenItsNewConnectionsAreBroken(t *testing.T) {
 		until(t, "all arbiters", func() bool { s := l.Status(); return s.Leader != "" && len(s.Warnings) == 0 })
 		conns.HangUp()
 		began := time.Now()
-		propose(t, l, arbiter.Beat{Boot: boot("db1")})
+		propose(t, l, arbiter.Renew{Boot: boot("db1")})
 		if took := time.Since(began); took > guestTTL/2 {
 			t.Errorf("the next beat took %v", took)
 		}
@@ -199,7 +199,7 @@ func TestOnlyAConnectionFromARemovedAddressIsGivenUpEarly(t *testing.T) {
 				lost.Store(true)
 				ctx, cancel := context.WithTimeout(t.Context(), guestTTL/4)
 				defer cancel()
-				if _, err := l.Propose(ctx, arbiter.Beat{Boot: boot("db1")}); (err == nil) != row.renewed {
+				if _, err := l.Propose(ctx, arbiter.Renew{Boot: boot("db1")}); (err == nil) != row.renewed {
 					t.Errorf("the next beat: %v", err)
 				}
 			})
@@ -227,7 +227,7 @@ func TestEachForgottenConnectionIsReplacedAsFastAsTheFirst(t *testing.T) {
 			until(t, "all arbiters", func() bool { s := l.Status(); return s.Leader != "" && len(s.Warnings) == 0 })
 			restarts.Add(1)
 			began := time.Now()
-			propose(t, l, arbiter.Beat{Boot: boot("db1")})
+			propose(t, l, arbiter.Renew{Boot: boot("db1")})
 			if took := time.Since(began); took > patience+guestTTL/8 {
 				t.Errorf("after restart %d the next beat took %v", restarts.Load(), took)
 			}

@@ -110,7 +110,7 @@ func TestAClusterCannotReachAnothersSpace(t *testing.T) {
 		banks := bank.ClientForHosts()
 
 		release := wire.Request{ID: 1, Ask: wire.AskPropose, Body: body(t, wire.Proposal{Command: arbiter.Encode(arbiter.Release{Group: "mysql", Boot: boot("db1"), Epoch: 1})})}
-		onBehalf := wire.Request{ID: 1, Ask: "propose-for", Body: body(t, map[string]any{"space": "shop", "guest": "db1", "command": arbiter.Encode(arbiter.Beat{Boot: boot("db1")})})}
+		onBehalf := wire.Request{ID: 1, Ask: "propose-for", Body: body(t, map[string]any{"space": "shop", "guest": "db1", "command": arbiter.Encode(arbiter.Renew{Boot: boot("db1")})})}
 		readFor := wire.Request{ID: 1, Ask: "read-for", Body: body(t, map[string]any{"space": "shop", "guest": "db1"})}
 		as := func(cluster, node string) wire.Greeting {
 			return wire.Greeting{Version: arbiter.Version, Cluster: cluster, From: node}
@@ -178,7 +178,7 @@ func TestTwoClustersFailOverIndependently(t *testing.T) {
 		}
 		seen := arbiter.See(read(t, nodes["shopdb2"]), "mysql")
 		still := arbiter.See(read(t, nodes["bankdb2"]), "mysql")
-		propose(t, nodes["bankdb1"], arbiter.Beat{Boot: boot("db1")}) // and shop's db1 is silent
+		propose(t, nodes["bankdb1"], arbiter.Renew{Boot: boot("db1")}) // and shop's db1 is silent
 		q.kill(q.leader())
 
 		take := func(s arbiter.Sight) arbiter.Take {
@@ -201,7 +201,7 @@ func TestTwoClustersFailOverIndependently(t *testing.T) {
 
 // While the leading arbiter is replaced, no node goes without an answer for as long as a lease has
 // left when a beat is due.
-func TestBeatsOutliveTheLeader(t *testing.T) {
+func TestRenewalsOutliveTheLeader(t *testing.T) {
 	virtual(t, shortTTL, func(t *testing.T, q *quorum) {
 		l := q.guest("shop", "db1")
 		propose(t, l, arbiter.Register{Boot: boot("db1")})
@@ -213,7 +213,7 @@ func TestBeatsOutliveTheLeader(t *testing.T) {
 			for ctx.Err() == nil {
 				begun := time.Now()
 				limit, stop := context.WithTimeout(ctx, patience)
-				if _, err := l.Propose(limit, arbiter.Beat{Boot: boot("db1")}); err != nil && ctx.Err() == nil {
+				if _, err := l.Propose(limit, arbiter.Renew{Boot: boot("db1")}); err != nil && ctx.Err() == nil {
 					t.Error(err)
 				}
 				stop()
@@ -260,7 +260,7 @@ func TestANodeThatTheLeaderDoesNotReach(t *testing.T) {
 		until(t, "the change of another node", func() bool {
 			select {
 			case r := <-watch:
-				return r.Nodes["db2"].Beat > 0
+				return r.Nodes["db2"].Renewals > 0
 			default:
 				return false
 			}

@@ -28,7 +28,7 @@ func TestWhatEndsAPause(t *testing.T) {
 		l := &Ledger{o: Options{TTL: time.Minute}, pace: pace{term: 3}}
 		l.backOff(arbiter.Record{}, true, row.err)
 		l.backOff(arbiter.Record{}, false, row.err)
-		if l.pace.reroute(row.other, row.term); l.pace.beatsAt.IsZero() != row.ends || l.pace.othersAt.IsZero() != row.ends {
+		if l.pace.reroute(row.other, row.term); l.pace.renewalsAt.IsZero() != row.ends || l.pace.othersAt.IsZero() != row.ends {
 			t.Errorf("%s: %+v", row.name, l.pace)
 		}
 	}
@@ -46,7 +46,7 @@ func TestAStandbyTakesInVainOnceInEachPause(t *testing.T) {
 		{"a holder may have to release", self, arbiter.Take{}, false},
 		{"another command", arbiter.Boot{Node: "db1"}, arbiter.Move{}, false},
 	} {
-		l := &Ledger{o: Options{Node: self.Node}, pace: pace{beatsAt: until}}
+		l := &Ledger{o: Options{Node: self.Node}, pace: pace{renewalsAt: until}}
 		r := arbiter.Record{Index: 1, Nodes: map[string]arbiter.Node{self.Node: {Boot: self}}, Groups: map[string]arbiter.Group{"db": {Holder: row.holder}}}
 		if l.noteRefused(r, row.refused); l.pace.othersAt.Equal(until) != row.waits {
 			t.Errorf("%s: other commands wait until %v", row.name, l.pace.othersAt)

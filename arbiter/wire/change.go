@@ -11,10 +11,10 @@ import (
 // so costs the same few bytes however many groups there are.
 type Change struct {
 	Index uint64 `json:"index"`
-	// Beats has the nodes of which nothing else changed.
-	Beats  map[string]uint64        `json:"beats,omitempty"`
-	Nodes  map[string]arbiter.Node  `json:"nodes,omitempty"`
-	Groups map[string]arbiter.Group `json:"groups,omitempty"`
+	// Renewals has the nodes of which nothing else changed.
+	Renewals map[string]uint64        `json:"beats,omitempty"`
+	Nodes    map[string]arbiter.Node  `json:"nodes,omitempty"`
+	Groups   map[string]arbiter.Group `json:"groups,omitempty"`
 	// Rest is all other fields of the record, if any of them changed.
 	Rest *arbiter.Record `json:"rest,omitempty"`
 }
@@ -23,17 +23,17 @@ type Change struct {
 // which a change can't say.
 func Between(from, to arbiter.Record) *Change {
 	groups, allGroups := differing(from.Groups, to.Groups)
-	c, kept := &Change{Index: to.Index, Beats: map[string]uint64{}, Groups: groups}, 0
+	c, kept := &Change{Index: to.Index, Renewals: map[string]uint64{}, Groups: groups}, 0
 	for name, n := range to.Nodes {
 		was, known := from.Nodes[name]
 		if known {
 			kept++
 		}
-		beat := was.Beat
-		if was.Beat = n.Beat; !known || was != n {
+		renewals := was.Renewals
+		if was.Renewals = n.Renewals; !known || was != n {
 			c.Nodes = patched(c.Nodes, map[string]arbiter.Node{name: n})
-		} else if beat != n.Beat {
-			c.Beats[name] = n.Beat
+		} else if renewals != n.Renewals {
+			c.Renewals[name] = n.Renewals
 		}
 	}
 	if kept < len(from.Nodes) || !allGroups {
@@ -45,16 +45,16 @@ func Between(from, to arbiter.Record) *Change {
 	return c
 }
 
-// OnlyBeats reports whether nothing happened but that nodes renewed.
-func (c *Change) OnlyBeats() bool {
+// OnlyRenewals reports whether nothing happened but that nodes renewed.
+func (c *Change) OnlyRenewals() bool {
 	return c != nil && len(c.Nodes) == 0 && len(c.Groups) == 0 && c.Rest == nil
 }
 
-// OnlyBeatsBetween is [Change.OnlyBeats] without the change. It usually allocates nothing: thousands of
+// OnlyRenewalsBetween is [Change.OnlyRenewals] without the change. It usually allocates nothing: thousands of
 // goroutines ask, and each one that allocates during a collection of garbage has to help with that.
-func OnlyBeatsBetween(from, to arbiter.Record) bool {
+func OnlyRenewalsBetween(from, to arbiter.Record) bool {
 	sameNodes := maps.EqualFunc(from.Nodes, to.Nodes, func(was, is arbiter.Node) bool {
-		was.Beat = is.Beat
+		was.Renewals = is.Renewals
 		return was == is
 	})
 	return sameNodes && (sameMap(from.Groups, to.Groups) || maps.Equal(from.Groups, to.Groups)) && sameRest(from, to)
@@ -67,12 +67,12 @@ func (c *Change) After(from arbiter.Record) arbiter.Record {
 		to = *c.Rest
 	}
 	to.Index, to.Nodes, to.Groups = c.Index, patched(from.Nodes, c.Nodes), patched(from.Groups, c.Groups)
-	if len(c.Beats) > 0 {
+	if len(c.Renewals) > 0 {
 		to.Nodes = maps.Clone(to.Nodes)
 	}
-	for name, beat := range c.Beats {
+	for name, renewals := range c.Renewals {
 		if n, known := to.Nodes[name]; known {
-			n.Beat = beat
+			n.Renewals = renewals
 			to.Nodes[name] = n
 		}
 	}

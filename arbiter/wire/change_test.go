@@ -26,7 +26,7 @@ func anyRecord(t *rapid.T) arbiter.Record {
 		Nodes: map[string]arbiter.Node{}, Groups: map[string]arbiter.Group{},
 	}
 	for range 2 * few() {
-		r.Nodes[fmt.Sprint(few())] = arbiter.Node{Beat: few(), Fenced: few() == 2}
+		r.Nodes[fmt.Sprint(few())] = arbiter.Node{Renewals: few(), Fenced: few() == 2}
 		r.Groups[fmt.Sprint(few())] = arbiter.Group{Epoch: few()}
 	}
 	return r
@@ -42,7 +42,7 @@ func TestAChangeGivesTheWholeRecord(t *testing.T) {
 			if err := json.Unmarshal([]byte(text(Between(from, to))), &c); err != nil {
 				t.Fatal(err)
 			}
-			if c.OnlyBeats() != OnlyBeatsBetween(from, to) {
+			if c.OnlyRenewals() != OnlyRenewalsBetween(from, to) {
 				t.Fatalf("%s is judged otherwise by its records", text(c))
 			}
 			if c != nil && (text(c.After(from)) != text(to) || text(from) != was) {
@@ -52,16 +52,16 @@ func TestAChangeGivesTheWholeRecord(t *testing.T) {
 	})
 }
 
-func TestABeatIsSentWithoutTheGroups(t *testing.T) {
+func TestARenewalIsSentWithoutTheGroups(t *testing.T) {
 	a := arbiter.Boot{Node: "a", Kernel: "k", Incarnation: "i"}
 	from := arbiter.Record{Index: 7, Nodes: map[string]arbiter.Node{"a": {Boot: a}}, Groups: map[string]arbiter.Group{"db": {Epoch: 3, Holder: a}}}
-	to, _ := arbiter.Apply(from, arbiter.Beat{Boot: a})
+	to, _ := arbiter.Apply(from, arbiter.Renew{Boot: a})
 	to.Index++
 	c := Between(from, to)
 	if got, want := text(c), `{"index":8,"beats":{"a":1}}`; got != want {
 		t.Errorf("sent %s, want %s", got, want)
 	}
-	if n := testing.AllocsPerRun(10, func() { OnlyBeatsBetween(from, to) }); n > 0 || !OnlyBeatsBetween(from, to) {
+	if n := testing.AllocsPerRun(10, func() { OnlyRenewalsBetween(from, to) }); n > 0 || !OnlyRenewalsBetween(from, to) {
 		t.Errorf("a beat is not recognised, or with %v allocations", n)
 	}
 	for _, got := range ask(t, []Reply{{Record: json.RawMessage(text(from))}, {Change: c}, {Same: true}})[1:] {
@@ -94,8 +94,8 @@ func TestEveryFieldOfARecordIsInItsChange(t *testing.T) {
 
 // A sender writes each change from the record that it sent last, also where that was an older one.
 func TestAChangeIsOfTheLastRecordAndNotOfTheNewest(t *testing.T) {
-	record := func(index, epoch, beat uint64) arbiter.Record {
-		return arbiter.Record{Index: index, Nodes: map[string]arbiter.Node{"a": {Beat: beat}}, Groups: map[string]arbiter.Group{"db": {Epoch: epoch}}}
+	record := func(index, epoch, renewal uint64) arbiter.Record {
+		return arbiter.Record{Index: index, Nodes: map[string]arbiter.Node{"a": {Renewals: renewal}}, Groups: map[string]arbiter.Group{"db": {Epoch: epoch}}}
 	}
 	sent := []arbiter.Record{record(9, 2, 6), record(7, 1, 5), record(8, 1, 6), record(8, 1, 6)}
 	replies := []Reply{{Record: json.RawMessage(text(sent[0]))}, {Change: Between(sent[0], sent[1])}, {Change: Between(sent[1], sent[2])}, {Same: true}}

@@ -12,9 +12,9 @@ import (
 
 // Try is one attempt at whoever leads.
 type Try struct {
-	Ask   func(context.Context) (Agreed, error) // nil while nobody is known to lead
-	Reign context.Context                       // done when another is to be asked
-	Beat  time.Duration                         // the ledger's heartbeat
+	Ask       func(context.Context) (Agreed, error) // nil while nobody is known to lead
+	Reign     context.Context                       // done when another is to be asked
+	Heartbeat time.Duration                         // the ledger's heartbeat
 }
 
 // Repeat tries until there's an answer: again when nothing was proposed, and, where twice is as
@@ -31,7 +31,7 @@ func Repeat(ctx context.Context, harmless bool, next func() (Try, error)) (Agree
 			break
 		}
 		if try.Ask == nil {
-			Pause(ctx, try.Reign.Done(), try.Beat)
+			Pause(ctx, try.Reign.Done(), try.Heartbeat)
 			continue
 		}
 		a, err := try.Ask(ctx)
@@ -51,7 +51,7 @@ func Repeat(ctx context.Context, harmless bool, next func() (Try, error)) (Agree
 		default:
 			return Agreed{}, fmt.Errorf("outcome unknown: %w", err)
 		}
-		Pause(ctx, try.Reign.Done(), try.Beat/20<<min(tries, 3))
+		Pause(ctx, try.Reign.Done(), try.Heartbeat/20<<min(tries, 3))
 	}
 	if unknown != nil {
 		return Agreed{}, fmt.Errorf("outcome unknown: %w", unknown)
@@ -82,7 +82,7 @@ func TurnedAway(err error) bool {
 // Repeatable says that a command twice in the ledger is as good as once.
 func Repeatable(cmd arbiter.Command) bool {
 	switch cmd.(type) {
-	case arbiter.Beat, arbiter.Register:
+	case arbiter.Renew, arbiter.Register:
 		return true
 	}
 	return false

@@ -54,7 +54,7 @@ func TestRepeat(t *testing.T) {
 					return wire.Agreed{}, nothing
 				}
 				a, err := wire.Repeat(ctx, tt.harmless, func() (wire.Try, error) {
-					return wire.Try{Ask: ask, Reign: t.Context(), Beat: 500 * time.Millisecond}, nil
+					return wire.Try{Ask: ask, Reign: t.Context(), Heartbeat: 500 * time.Millisecond}, nil
 				})
 				got := unknown
 				switch {
@@ -81,7 +81,7 @@ func TestRepeatWaitsForALeader(t *testing.T) {
 		elected, elect := context.WithCancel(t.Context())
 		time.AfterFunc(300*time.Millisecond, elect)
 		_, err := wire.Repeat(t.Context(), false, func() (wire.Try, error) {
-			try := wire.Try{Reign: elected, Beat: time.Hour}
+			try := wire.Try{Reign: elected, Heartbeat: time.Hour}
 			if elected.Err() != nil {
 				try.Ask = func(context.Context) (wire.Agreed, error) { return wire.Agreed{}, nil }
 			}

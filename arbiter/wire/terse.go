@@ -51,7 +51,7 @@ func (r *Request) readTerse(f *fields) {
 
 func (r Reply) appendTerse(b []byte) []byte {
 	wordy := r.Code != OK || r.Record != nil || r.Body != nil && string(r.Body) != EmptyBody
-	if !r.Lean || wordy || r.Change != nil && !r.Change.OnlyBeats() {
+	if !r.Lean || wordy || r.Change != nil && !r.Change.OnlyRenewals() {
 		return nil
 	}
 	flags := flag(r.More, flagMore) | flag(r.Same, flagSame) | flag(r.Body != nil, flagEmptyBody) | flag(r.Change != nil, flagChange)
@@ -60,8 +60,8 @@ func (r Reply) appendTerse(b []byte) []byte {
 		return b
 	}
 	b = appendNumbers(b, r.Change.Index)
-	for node, beat := range r.Change.Beats {
-		b = appendNumbers(append(appendNumbers(b, uint64(len(node))), node...), beat)
+	for node, renewals := range r.Change.Renewals {
+		b = appendNumbers(append(appendNumbers(b, uint64(len(node))), node...), renewals)
 	}
 	return b
 }
@@ -76,10 +76,10 @@ func (r *Reply) readTerse(f *fields) {
 	if flags&flagChange == 0 {
 		return
 	}
-	r.Change = &Change{Index: f.number(), Beats: map[string]uint64{}}
+	r.Change = &Change{Index: f.number(), Renewals: map[string]uint64{}}
 	for len(f.rest) > 0 && !f.malformed {
 		node := string(f.take(f.number()))
-		r.Change.Beats[node] = f.number()
+		r.Change.Renewals[node] = f.number()
 	}
 }
 

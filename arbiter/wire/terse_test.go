@@ -13,7 +13,7 @@ func FuzzTerseFrames(f *testing.F) {
 	for _, frame := range []terse{
 		Request{ID: 300, Ask: AskPropose, Budget: 750, Lean: true, command: []byte("{}")},
 		Reply{ID: 1, Lean: true, Same: true, Body: []byte(EmptyBody)},
-		Reply{ID: 2, Lean: true, More: true, Strain: Busy, Change: &Change{Index: 9, Beats: map[string]uint64{"a": 1, "bü": 1 << 63}}},
+		Reply{ID: 2, Lean: true, More: true, Strain: Busy, Change: &Change{Index: 9, Renewals: map[string]uint64{"a": 1, "bü": 1 << 63}}},
 	} {
 		survives(f, frame)
 		f.Add(frame.appendTerse(nil))

@@ -85,7 +85,7 @@ func (p loadPlan) run(ctx context.Context, out, talk io.Writer) error {
 }
 
 // predicted is the leader's cores at a rate of beats, on the line through the last two rows.
-func predicted(rows []fleet.Figures, beats float64) string {
+func predicted(rows []fleet.Figures, renewals float64) string {
 	if len(rows) < 2 {
 		return "-"
 	}
@@ -93,5 +93,5 @@ func predicted(rows []fleet.Figures, beats float64) string {
 	if b.Agreed < 1.1*a.Agreed {
 		return "-"
 	}
-	return fmt.Sprintf("%.2f", b.Leader+(beats-b.Agreed)*(b.Leader-a.Leader)/(b.Agreed-a.Agreed))
+	return fmt.Sprintf("%.2f", b.Leader+(renewals-b.Agreed)*(b.Leader-a.Leader)/(b.Agreed-a.Agreed))
 }

@@ -136,7 +136,7 @@ func (f *client) planDetach(ctx context.Context, s api.Status, p *detachPlan) er
 	}
 	// Where db init never got as far as the ledger, no server depends on another: each stays as it is.
 	request := api.DetachRequest{Group: group, Operator: operatorName(), DryRun: true}
-	recorded := d.Writer != "" || d.Restored
+	recorded := d.Primary != "" || d.Restored
 	if recorded {
 		if err := f.api().Detach(ctx, request); err != nil {
 			return err
@@ -154,14 +154,14 @@ func (f *client) planDetach(ctx context.Context, s api.Status, p *detachPlan) er
 	ctx, cancel := context.WithTimeout(ctx, detachStepTime)
 	defer cancel()
 	state := database.AwaitAnswer(ctx, server)
-	writer := d.Writer == s.Node || !recorded && state.Writable
+	primary := d.Primary == s.Node || !recorded && state.Writable
 	switch {
 	case !state.Up:
 		return hint.With(fmt.Errorf("the database server of %s is not responding", group), "start it with systemctl, and run this again")
-	case state.Writable && !writer:
-		return hint.With(fmt.Errorf("this database server is writable, but %s is the primary", d.Writer), "make it read-only, and run this again")
+	case state.Writable && !primary:
+		return hint.With(fmt.Errorf("this database server is writable, but %s is the primary", d.Primary), "make it read-only, and run this again")
 	}
-	own, err := server.Detach(ctx, writer)
+	own, err := server.Detach(ctx, primary)
 	if err != nil {
 		return fmt.Errorf("the database server of %s: %w", group, err)
 	}
@@ -171,11 +171,11 @@ func (f *client) planDetach(ctx context.Context, s api.Status, p *detachPlan) er
 	}
 	own = append(own, closing...)
 	if recorded && (len(own) > 0 || d.DetachedBy == "" || !d.IsDetached(s.Node)) {
-		p.steps = append(p.steps, f.recordDetach(group, d.Writer))
+		p.steps = append(p.steps, f.recordDetach(group, d.Primary))
 	}
 	p.steps = append(p.steps, own...)
 	is := "read-only"
-	if writer {
+	if primary {
 		is = "writable"
 	}
 	p.after = fmt.Sprintf("%s: the database server on %s is no longer managed by solevip, and is %s\n"+
@@ -190,13 +190,13 @@ func (f *client) planDetach(ctx context.Context, s api.Status, p *detachPlan) er
 	return nil
 }
 
-// recordDetach is the step in the ledger. The steps after it were chosen for a writer, and the group
+// recordDetach is the step in the ledger. The steps after it were chosen for a primary, and the group
 // may have moved while the operator read them.
-func (f *client) recordDetach(group, writer string) database.Step {
+func (f *client) recordDetach(group, primary string) database.Step {
 	return database.Step{
-		Text: fmt.Sprintf("record that the database of %s is detached: only %s may hold the group, and nothing fails over", group, writer),
+		Text: fmt.Sprintf("record that the database of %s is detached: only %s may hold the group, and nothing fails over", group, primary),
 		Do: func(ctx context.Context) error {
-			return f.api().Detach(ctx, api.DetachRequest{Group: group, Operator: operatorName(), Writer: writer})
+			return f.api().Detach(ctx, api.DetachRequest{Group: group, Operator: operatorName(), Primary: primary})
 		},
 	}
 }

@@ -9,12 +9,12 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-func TestAnHeirDoesNotGuessWhetherTheHolderWrites(t *testing.T) {
+func TestASuccessorDoesNotGuessWhetherTheHolderWrites(t *testing.T) {
 	g := api.Group{
 		Name: "orders", Holder: "db1", Held: true, Failsafe: true,
 		Verdict: api.Verdict{State: api.StateNoFailover, UpOn: "db1", Cause: verdict.HeldWithoutLedger("db1")},
 		Database: &api.Database{
-			Writer: "db1", Partner: "db2", NoWrites: api.Problem{Code: problem.DatabaseUnreported}, Nodes: []api.DatabaseNode{{Node: "db1", Unknown: true}},
+			Primary: "db1", Standby: "db2", NoWrites: api.Problem{Code: problem.DatabaseUnreported}, Nodes: []api.DatabaseNode{{Node: "db1", Unknown: true}},
 		},
 	}
 	var out strings.Builder

@@ -38,28 +38,28 @@ func newDBAcceptLoss() *cobra.Command {
 		case strings.TrimSpace(*reason) == "":
 			return cli.UsageError(hint.With(fmt.Errorf("accept-loss needs a reason"), `say why: --reason "db1 burnt down"`))
 		}
-		r := api.EntrustRequest{Group: args[0], To: *to, Operator: operatorName(), Reason: *reason}
+		r := api.AcceptLossRequest{Group: args[0], To: *to, Operator: operatorName(), Reason: *reason}
 		plan, err := f.planPromotion(c.Context(), r)
 		if err != nil {
 			return err
 		}
 		report := f.announce(c, plan)
 		if !f.dry {
-			if err := f.api().Entrust(c.Context(), r); err != nil {
+			if err := f.api().AcceptLoss(c.Context(), r); err != nil {
 				return err
 			}
 			report.result, report.Next = fmt.Sprintf("%s continues with the data of %s", r.Group, r.To), plan.Next()
 		}
 		return f.conclude(c, report, struct {
-			api.EntrustRequest
+			api.AcceptLossRequest
 			lossReport
 		}{r, report})
 	}
 	return c
 }
 
-func (f *lossCommand) planPromotion(ctx context.Context, r api.EntrustRequest) (none dbloss.Promotion, _ error) {
-	_, cluster, err := f.cluster(ctx, r.Group, f.api().CheckEntrust(ctx, r))
+func (f *lossCommand) planPromotion(ctx context.Context, r api.AcceptLossRequest) (none dbloss.Promotion, _ error) {
+	_, cluster, err := f.cluster(ctx, r.Group, f.api().CheckAcceptLoss(ctx, r))
 	if err != nil {
 		return none, err
 	}

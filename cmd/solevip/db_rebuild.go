@@ -31,14 +31,14 @@ on failover. Then it acts WITHOUT asking, so use --dry-run first. Progress goes 
   solevip db rebuild orders --dry-run
   solevip db rebuild orders`
 
-const fromWriterUsage = "copy from the primary, even if a rebuild_command is configured"
+const fromPrimaryUsage = "copy from the primary, even if a rebuild_command is configured"
 
 func newDBRebuild() *cobra.Command {
 	c := &cobra.Command{Use: "rebuild GROUP", Short: "replace this node's data with a base backup of the primary", Long: dbRebuildUsage, Args: cli.Exactly("GROUP")}
-	fromWriter := c.Flags().Bool("from-writer", false, fromWriterUsage)
+	fromPrimary := c.Flags().Bool("from-writer", false, fromPrimaryUsage)
 	f := addLossFlags(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		r := api.RebuildRequest{Group: args[0], FromWriter: *fromWriter}
+		r := api.RebuildRequest{Group: args[0], FromPrimary: *fromPrimary}
 		plan, err := f.planRebuild(c.Context(), r)
 		if err != nil {
 			return err
@@ -54,7 +54,7 @@ func newDBRebuild() *cobra.Command {
 			}
 			report.result = fmt.Sprintf("%s: %s was rebuilt from %s", r.Group, plan.Node, source)
 			if _, d, err := f.databaseHere(c, r.Group); err == nil { // otherwise db status names the old data
-				report.result = joined("\n", report.result, extraOf(d.Server)["kept"])
+				report.result = joined("\n", report.result, errantOf(d.Server)["kept"])
 			}
 			report.Next = []string{fmt.Sprintf("check that %s catches up with %s: %s", plan.Node, a.From, problem.Solevip("db", "status", r.Group))}
 		}
@@ -107,7 +107,7 @@ func (f *lossCommand) inspectServers(ctx context.Context, file string, c dbloss.
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() {
-		found, err := databases.ContentsOf(ctx, conf, c.Self, c.Database.Writer, c.Group)
+		found, err := databases.ContentsOf(ctx, conf, c.Self, c.Database.Primary, c.Group)
 		if s.PrimaryErr = err; err == nil {
 			s.PrimaryDatabases = append([]database.Content{}, found...)
 		}
@@ -115,8 +115,8 @@ func (f *lossCommand) inspectServers(ctx context.Context, file string, c dbloss.
 	if found, err := server.Contents(ctx); err == nil {
 		s.Databases = append([]database.Content{}, found...)
 	}
-	if s.Command != "" || c.Database.Writer == c.Self {
+	if s.Command != "" || c.Database.Primary == c.Self {
 		return nil
 	}
-	return databases.CheckVersions(ctx, conf, c.Self, c.Database.Writer, g, server)
+	return databases.CheckVersions(ctx, conf, c.Self, c.Database.Primary, g, server)
 }

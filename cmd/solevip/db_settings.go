@@ -17,9 +17,9 @@ const compareWithin = 20 * time.Second
 
 // alignment is the comparison of this node's server with the writer's.
 type alignment struct {
-	conf                config.Config
-	group, node, writer string
-	keep                bool // this server's own values stay
+	conf                 config.Config
+	group, node, primary string
+	keep                 bool // this server's own values stay
 }
 
 // plan returns the steps that take the writer's settings over, and a note for each difference.
@@ -30,11 +30,11 @@ func (a alignment) plan(ctx context.Context, server database.Installer) (steps [
 	if err != nil {
 		return nil, nil, fmt.Errorf("settings of this server: %w", err)
 	}
-	theirs, err := databases.SettingsOf(ctx, a.conf, a.node, a.writer, a.group)
+	theirs, err := databases.SettingsOf(ctx, a.conf, a.node, a.primary, a.group)
 	if err != nil { // the primary may still be able to give a copy
-		return nil, []string{fmt.Sprintf("settings and access rules were not compared with those of %s; compare them yourself: %v", a.writer, err)}, nil
+		return nil, []string{fmt.Sprintf("settings and access rules were not compared with those of %s; compare them yourself: %v", a.primary, err)}, nil
 	}
-	differences := drift.Compare(drift.Server{Node: a.node, Settings: own}, drift.Server{Node: a.writer, Settings: theirs})
+	differences := drift.Compare(drift.Server{Node: a.node, Settings: own}, drift.Server{Node: a.primary, Settings: theirs})
 	var adoption database.Adoption
 	if !a.keep && len(differences) > 0 {
 		var wanted []database.Setting
@@ -42,7 +42,7 @@ func (a alignment) plan(ctx context.Context, server database.Installer) (steps [
 			wanted = append(wanted, d.There) // the server leaves out one without a name
 		}
 		if adoption, err = server.PlanAdoption(ctx, wanted); err != nil {
-			return nil, nil, fmt.Errorf("settings of %s: %w", a.writer, err)
+			return nil, nil, fmt.Errorf("settings of %s: %w", a.primary, err)
 		}
 	}
 	for _, d := range differences {
@@ -67,9 +67,9 @@ func (a alignment) outcome(d drift.Difference, manual string) string {
 	case a.keep:
 		return "left unchanged because of --keep-settings"
 	case d.There.Name == "":
-		return "left unchanged: remove it here, or set it on " + a.writer
+		return "left unchanged: remove it here, or set it on " + a.primary
 	case manual != "":
 		return "NOT copied: " + manual
 	}
-	return "will be copied from " + a.writer + ", unless you pass --keep-settings"
+	return "will be copied from " + a.primary + ", unless you pass --keep-settings"
 }

@@ -45,7 +45,7 @@ func newDBStatus() *cobra.Command {
 				continue
 			}
 			known[g.Name] = databaseJSON{g.Database, g.Candidates, g.InForce}
-			if !g.Paired() {
+			if !g.HasStandby() {
 				result = api.ExitNotHeld
 			}
 		}
@@ -90,7 +90,7 @@ func printDatabase(w io.Writer, s api.Status, g api.Group) {
 		fmt.Fprintf(w, "  protection: %s\n", problem.ProtectionWords(g.InForce))
 	}
 	if d.Named {
-		fmt.Fprintf(w, "  %s was chosen as the primary by an operator (%s)\n", d.Writer, d.Entrusted)
+		fmt.Fprintf(w, "  %s was chosen as the primary by an operator (%s)\n", d.Primary, d.LossAccepted)
 	}
 	problems := dbstatus.Problems(s, g)
 	if d.Server != nil {

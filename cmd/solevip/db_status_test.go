@@ -14,7 +14,7 @@ func threeMembers() api.Group {
 	return api.Group{
 		Name: "orders", Held: true, Holder: "db1", Verdict: api.Verdict{State: api.StateReady, UpOn: "db1", Successor: "db2"},
 		Candidates: []api.Candidate{{Node: "db1"}, {Node: "db2", CanTakeOver: true}, {Node: "db3", Obstacle: verdict.Asynchronous("orders", "db3", "").Problem}},
-		Database: &api.Database{Writer: "db1", Partner: "db2", Nodes: []api.DatabaseNode{
+		Database: &api.Database{Primary: "db1", Standby: "db2", Nodes: []api.DatabaseNode{
 			{Node: "db1", Address: "10.0.0.1:5432", Up: true, State: api.DatabaseRunning, Replication: at},
 			{Node: "db2", Address: "10.0.0.2:5432", Up: true, State: api.DatabaseStreaming, Replication: at, MayTakeOver: true},
 			{Node: "db3", Address: "10.0.0.3:5432", Up: true, State: api.DatabaseStreaming, Why: "db3 may be missing writes"},
@@ -90,7 +90,7 @@ func TestDBStatusGivesOneNextStepForAFencedVoter(t *testing.T) {
 
 func TestStoredSentencesAreReworded(t *testing.T) {
 	g := threeMembers()
-	g.Database.Nodes[2].Note = problem.NoteExtra
+	g.Database.Nodes[2].Note = problem.NoteErrant
 	if got := dbStatusOn("arb", g); !strings.Contains(got, "db3: the server has errant transactions") {
 		t.Error(got)
 	}
@@ -103,7 +103,7 @@ func TestDBStatusDuringAFailover(t *testing.T) {
 	g := threeMembers()
 	cause := api.Problem{Code: problem.UnderWay, Group: "orders", Node: "db2", What: "db2 is fencing db1", Remedy: "wait"}
 	g.Holder, g.Held, g.Verdict, g.Candidates = "db2", false, api.Verdict{State: api.StateDown, Cause: cause, Passing: true}, []api.Candidate{{Node: "db3", Obstacle: cause}}
-	g.Database.Writer, g.Database.Partner = "db2", ""
+	g.Database.Primary, g.Database.Standby = "db2", ""
 	got := dbStatusOn("arb", g)
 	if !strings.Contains(got, "(nobody writes)\n") || !strings.Contains(got, "next primary") || !strings.HasSuffix(got, "  next [under-way]: wait\n") {
 		t.Errorf("db2 has not written yet:\n%s", got)
@@ -111,7 +111,7 @@ func TestDBStatusDuringAFailover(t *testing.T) {
 }
 
 func TestTheTableSaysWhyAStreamingStandbyCannotTakeOver(t *testing.T) {
-	for code, want := range map[api.Code]string{problem.NodeOnStandby: "no (out of service)", problem.UnsafeSetting: "no (see the problems)"} {
+	for code, want := range map[api.Code]string{problem.NodeOutOfService: "no (out of service)", problem.UnsafeSetting: "no (see the problems)"} {
 		g := threeMembers()
 		g.Candidates[1] = api.Candidate{Node: "db2", Obstacle: api.Problem{Code: code, Node: "db2", What: "an obstacle"}}
 		if got := dbStatusOn("arb", g); !strings.Contains(got, want+"\n") || !strings.Contains(got, "! an obstacle"+code.Tag()) {

@@ -10,14 +10,14 @@ import (
 func TestDBStatusSaysWhatBlocksTheGroup(t *testing.T) {
 	const why = "if no other instance of db1 runs: solevip fence confirm db1"
 	var out strings.Builder
-	printDatabase(&out, api.Status{Node: "arb"}, api.Group{Name: "orders", Blocked: why, Database: &api.Database{Writer: "db1"}})
+	printDatabase(&out, api.Status{Node: "arb"}, api.Group{Name: "orders", Blocked: why, Database: &api.Database{Primary: "db1"}})
 	if !strings.Contains(out.String(), why) {
 		t.Errorf("the command is missing:\n%s", &out)
 	}
 }
 
 func TestDBExtraNamesWhatWasKept(t *testing.T) {
-	found := extraOf(&api.DatabaseServer{Problems: []api.DatabaseProblem{{Text: "data-extra-1", Kept: true}, {Text: "the disk is full"}}})
+	found := errantOf(&api.DatabaseServer{Problems: []api.DatabaseProblem{{Text: "data-extra-1", Kept: true}, {Text: "the disk is full"}}})
 	if !strings.Contains(found["kept"], "data-extra-1") || found["extra"] != "" {
 		t.Errorf("%q", found)
 	}
@@ -25,7 +25,7 @@ func TestDBExtraNamesWhatWasKept(t *testing.T) {
 
 func TestOnlyAReplicaIsSafeToStopWithoutTheFile(t *testing.T) {
 	for name, row := range map[string]struct {
-		holder, writer         string
+		holder, primary        string
 		quorum, writable, safe bool
 	}{
 		"another node writes":     {"db2", "db2", true, false, true},
@@ -35,7 +35,7 @@ func TestOnlyAReplicaIsSafeToStopWithoutTheFile(t *testing.T) {
 		"the ledger is not known": {"db2", "db2", false, false, false},
 	} {
 		s := api.Status{Node: "db1", Quorum: row.quorum, Groups: []api.Group{{Held: true, Holder: row.holder}}}
-		if isReplica(s, &api.Database{Writer: row.writer, Server: &api.DatabaseServer{Up: true, Writable: row.writable}}) != row.safe {
+		if isReplica(s, &api.Database{Primary: row.primary, Server: &api.DatabaseServer{Up: true, Writable: row.writable}}) != row.safe {
 			t.Errorf("%s: want %t", name, row.safe)
 		}
 	}
@@ -53,11 +53,11 @@ func TestDBStatusBeginsWithTheVerdict(t *testing.T) {
 			"db2 unknown sync standby running unknown unknown yes"},
 		"the partner is off": {func(g *api.Group) {
 			g.Verdict.State, g.Verdict.Cause = api.StateNoFailover, off
-			g.Database.Partner, g.Database.Nodes[1] = "", api.DatabaseNode{Node: "db2", Off: true}
+			g.Database.Standby, g.Database.Nodes[1] = "", api.DatabaseNode{Node: "db2", Off: true}
 		}, "! orders is up on db1; no failover is possible: db2 is off (db1 writes, alone); no standby confirms its commits", "NODE ADDRESS ROLE STATE LAG POSITION CAN TAKE OVER db1 unknown primary running - unknown - db2 unknown replica powered off unknown unknown no next: switch it on"},
 		"a command is for another node": {func(g *api.Group) {
 			g.Verdict.State, g.Verdict.Cause = api.StateNoFailover, api.Problem{What: "it was stopped", Remedy: "to start it", Command: "systemctl start mariadb", RunOn: "db2"}
-			g.Database.Partner = ""
+			g.Database.Standby = ""
 		}, "! orders is up on db1; no failover is possible: it was stopped (db1 writes, alone); no standby confirms its commits", "next: to start it: systemctl start mariadb # on db2 END"},
 		"the writer's server is down": {func(g *api.Group) {
 			g.Verdict, g.Database.NoWrites, g.Database.Nodes[0].Up = api.Verdict{State: api.StateDown, Cause: crashed}, crashed, false
@@ -71,7 +71,7 @@ func TestDBStatusBeginsWithTheVerdict(t *testing.T) {
 		nodes := []api.DatabaseNode{{Node: "db1", Up: true}, {Node: "db2", Up: true, MayTakeOver: true, Complete: true}}
 		g := api.Group{
 			Name: "orders", Held: true, Holder: "db1", Verdict: api.Verdict{State: api.StateReady, UpOn: "db1", Successor: "db2"},
-			Database: &api.Database{Writer: "db1", Partner: "db2", Entrusted: "uid 0: db init", Nodes: nodes},
+			Database: &api.Database{Primary: "db1", Standby: "db2", LossAccepted: "uid 0: db init", Nodes: nodes},
 		}
 		row.change(&g)
 		var out strings.Builder

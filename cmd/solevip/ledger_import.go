@@ -282,8 +282,8 @@ func (i *importer) report(out io.Writer, r arbiter.Record, next string) {
 		default:
 			fmt.Fprintf(out, "%s was on %[2]s, which is not in the configuration: if %[2]s is powered off, run solevip fence confirm %[2]s\n", name, was)
 		}
-		if d := g.Data; d.Writer != "" {
-			fmt.Fprintf(out, "the database of %s keeps its primary, %s\n", name, d.Writer)
+		if d := g.Data; d.Primary != "" {
+			fmt.Fprintf(out, "the database of %s keeps its primary, %s\n", name, d.Primary)
 		} else if d.Known() {
 			fmt.Fprintf(out, "the database of %s stays read-only until you choose its primary (in the backup, %s was the primary): solevip db accept-loss %[1]s --to NODE --reason TEXT\n", name, d.Former)
 		}

@@ -43,7 +43,7 @@ func TestTheTableSaysWhyThisNodeHasNoVIP(t *testing.T) {
 func TestTheStatusOfAReadOnlyVIPAgreesWithItsVerdict(t *testing.T) {
 	const why = "the VIP belongs on the standby"
 	s := api.Status{
-		Node: "db1", Quorum: true, Nodes: []api.Machine{{Name: "db1", Unfit: map[string]string{"readers": why}}, {Name: "db2"}},
+		Node: "db1", Quorum: true, Nodes: []api.Machine{{Name: "db1", Ineligible: map[string]string{"readers": why}}, {Name: "db2"}},
 		Groups: []api.Group{{
 			Name: "readers", Protection: "lease", Held: true, Holder: "db2", Role: "fault", Reason: why,
 			Verdict:    api.Verdict{State: api.StateReady, UpOn: "db2", Successor: "db1"},

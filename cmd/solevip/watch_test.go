@@ -13,7 +13,7 @@ import (
 )
 
 // passing is a node whose daemon ends after each status that it told a watcher: a status for each of its lives.
-func passing(t *testing.T, lives ...api.Status) (runDir string) {
+func passing(t *testing.T, runs ...api.Status) (runDir string) {
 	runDir = t.TempDir()
 	l, err := net.Listen("unix", api.Socket(runDir))
 	if err != nil {
@@ -23,9 +23,9 @@ func passing(t *testing.T, lives ...api.Status) (runDir string) {
 	s := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		mu.Lock()
 		defer mu.Unlock()
-		_ = json.NewEncoder(w).Encode(lives[0]) // the watcher may have gone
-		if r.URL.Path == "/v1/watch" && len(lives) > 1 {
-			lives = lives[1:]
+		_ = json.NewEncoder(w).Encode(runs[0]) // the watcher may have gone
+		if r.URL.Path == "/v1/watch" && len(runs) > 1 {
+			runs = runs[1:]
 		}
 	})}
 	go func() { _ = s.Serve(l) }() // until it is closed

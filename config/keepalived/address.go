@@ -55,7 +55,7 @@ func (in *instance) readAddress(l statement, excluded bool) (address, bool) {
 		return address{}, false
 	}
 	excluded = excluded || !in.advertise(l, p.Addr())
-	if why := unfit(p); why != "" {
+	if why := ineligible(p); why != "" {
 		in.drop(l, why)
 		return address{}, false
 	}
@@ -289,8 +289,8 @@ func (v *virtual) where(a address) string {
 	return "{" + strings.Join(on, ", ") + "}"
 }
 
-// unfit says why an address can't be one that moves between machines; "" when it can.
-func unfit(p netip.Prefix) string {
+// ineligible says why an address can't be one that moves between machines; "" when it can.
+func ineligible(p netip.Prefix) string {
 	a := p.Addr()
 	switch {
 	case a.IsUnspecified() || a.IsMulticast() || a.IsLoopback() || a == netip.AddrFrom4([4]byte{255, 255, 255, 255}):

@@ -22,13 +22,13 @@ func (c *cluster) findPeers(v *virtual) {
 			known[node] = a
 		}
 	}
-	strangers := slices.DeleteFunc(slices.Clone(listed), func(a netip.Addr) bool { return taken(known, a) })
-	if len(known) < len(v.nodes) || len(known)+len(strangers) < 2 {
+	unknownPeers := slices.DeleteFunc(slices.Clone(listed), func(a netip.Addr) bool { return taken(known, a) })
+	if len(known) < len(v.nodes) || len(known)+len(unknownPeers) < 2 {
 		c.sharePeers(v, named, listed)
 		return
 	}
-	for _, a := range strangers {
-		c.stranger(v, a, known)
+	for _, a := range unknownPeers {
+		c.addUnknownPeer(v, a, known)
 	}
 	v.unicast = known
 }
@@ -114,8 +114,8 @@ func taken(known map[string]netip.Addr, a netip.Addr) bool {
 	return false
 }
 
-// stranger adds a peer of whom there is no file: the same virtual router at another address.
-func (c *cluster) stranger(v *virtual, a netip.Addr, known map[string]netip.Addr) {
+// addUnknownPeer adds a peer of whom there is no file: the same virtual router at another address.
+func (c *cluster) addUnknownPeer(v *virtual, a netip.Addr, known map[string]netip.Addr) {
 	in := v.first()
 	name := ""
 	for _, p := range c.peers {

@@ -24,11 +24,11 @@ func prepare(p Probe) (Probe, subject) {
 		of, asks := prepare(p.Of)
 		return Reversed{of}, asks
 	case Interface:
-		return followed(p.look), aLink
+		return followed(p.checkLink), aLink
 	case AddressLink:
-		return followed(p.look), aLink
+		return followed(p.checkLink), aLink
 	case Address:
-		return followed(p.look), aLink
+		return followed(p.checkLink), aLink
 	case Process:
 		return p, theProcesses
 	case File, TrackFile, WeightFile:

@@ -70,7 +70,7 @@ func (c *Check) isBlocked() bool { return c.o.Blocked != nil && c.o.Blocked() }
 
 // Run asks at once and then at every interval, until ctx ends, and tells the standing after each answer that changed
 // something. Questions never overlap: an answer that takes longer than the interval delays the next.
-func (c *Check) Run(ctx context.Context, tell func(Standing)) {
+func (c *Check) Run(ctx context.Context, tell func(CheckState)) {
 	t := NewTracker(c.o)
 	_, t.counts = c.probe.(Counter)
 	every := time.NewTicker(c.o.Interval)

@@ -41,7 +41,7 @@ func play(t *testing.T, a *answers, o Options, while time.Duration) (told []stri
 		}
 		ctx, stop := context.WithTimeout(t.Context(), while)
 		defer stop()
-		c.Run(ctx, func(s Standing) {
+		c.Run(ctx, func(s CheckState) {
 			told = append(told, fmt.Sprintf("%v %v %s", time.Since(a.began), s.State, s.Why))
 		})
 	})
@@ -95,7 +95,7 @@ func TestAProbeThatHangsIsBadAndIsNotAskedAgain(t *testing.T) {
 			}
 			close(p.free)
 		})
-		c.Run(ctx, func(s Standing) { told = append(told, fmt.Sprintf("%v %v", time.Since(began), s.State)) })
+		c.Run(ctx, func(s CheckState) { told = append(told, fmt.Sprintf("%v %v", time.Since(began), s.State)) })
 		if diff := cmp.Diff([]string{"3s bad", "30.5s good"}, told); diff != "" {
 			t.Error(diff)
 		}

@@ -46,7 +46,7 @@ func (h *HolderOnly) EndRest() {
 }
 
 // Run tells how the check stands whenever that changed, until ctx ends.
-func (h *HolderOnly) Run(ctx context.Context, tell func(Standing)) {
+func (h *HolderOnly) Run(ctx context.Context, tell func(CheckState)) {
 	for h.await(ctx, true) {
 		bad := h.hold(ctx, tell)
 		if ctx.Err() != nil {
@@ -65,7 +65,7 @@ func (h *HolderOnly) Run(ctx context.Context, tell func(Standing)) {
 }
 
 // hold asks until the group is gone, and reports whether the last word was bad.
-func (h *HolderOnly) hold(ctx context.Context, tell func(Standing)) (bad bool) {
+func (h *HolderOnly) hold(ctx context.Context, tell func(CheckState)) (bad bool) {
 	select {
 	case <-h.ends: // it was meant for an earlier rest
 	default:
@@ -75,7 +75,7 @@ func (h *HolderOnly) hold(ctx context.Context, tell func(Standing)) (bad bool) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		h.check.Run(held, func(s Standing) {
+		h.check.Run(held, func(s CheckState) {
 			bad = s.State == Bad
 			tell(s)
 		})

@@ -48,7 +48,7 @@ func TestTrackFileWithAWeight(t *testing.T) {
 		}
 		tracker := NewTracker(Options{Name: "f", Weight: r.weight, Rise: 1, Fall: 1})
 		s, _ := tracker.Answer(TrackFile{path, r.weight}.Count(t.Context()))
-		if total := Sum([]Standing{s}); !r.fault && total.Delta != r.delta || (total.Fault != "") != r.fault {
+		if total := Sum([]CheckState{s}); !r.fault && total.Delta != r.delta || (total.Fault != "") != r.fault {
 			t.Errorf("%s times %d: %+v", r.text, r.weight, total)
 		}
 	}
@@ -116,7 +116,7 @@ func TestHolderOnly(t *testing.T) {
 		is.Store(Begin(h.Options()).State)
 		ctx, end := context.WithCancel(t.Context())
 		ended := make(chan struct{})
-		go func() { defer close(ended); h.Run(ctx, func(s Standing) { is.Store(s.State) }) }()
+		go func() { defer close(ended); h.Run(ctx, func(s CheckState) { is.Store(s.State) }) }()
 		after := func(d time.Duration, want State, when string) {
 			t.Helper()
 			synctest.Sleep(d)

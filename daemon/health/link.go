@@ -13,9 +13,9 @@ import (
 // events instead, and has no time limit: only the kernel's answer is a bad one.
 type Interface struct{ Name string }
 
-func (p Interface) Probe(context.Context) error { return p.look(links.Kernel{}) }
+func (p Interface) Probe(context.Context) error { return p.checkLink(links.Kernel{}) }
 
-func (p Interface) look(k linkSource) error {
+func (p Interface) checkLink(k linkSource) error {
 	l, err := k.Link(p.Name)
 	if err != nil {
 		return unanswered{err}
@@ -42,9 +42,9 @@ func (p Interface) judge(l links.Link) error {
 // bridge that is up and has no ports. The first two serve IPv4 addresses even while they are down.
 type AddressLink struct{ Name string }
 
-func (p AddressLink) Probe(context.Context) error { return p.look(links.Kernel{}) }
+func (p AddressLink) Probe(context.Context) error { return p.checkLink(links.Kernel{}) }
 
-func (p AddressLink) look(k linkSource) error {
+func (p AddressLink) checkLink(k linkSource) error {
 	l, err := k.Link(p.Name)
 	switch {
 	case err != nil:
@@ -67,9 +67,9 @@ type Address struct {
 	Address   netip.Addr
 }
 
-func (p Address) Probe(context.Context) error { return p.look(links.Kernel{}) }
+func (p Address) Probe(context.Context) error { return p.checkLink(links.Kernel{}) }
 
-func (p Address) look(k linkSource) error {
+func (p Address) checkLink(k linkSource) error {
 	l, err := k.Link(p.Interface)
 	if err != nil {
 		return unanswered{err}

@@ -44,7 +44,7 @@ func follow(t *testing.T, p Probe, at func(time.Duration) (links.Link, error)) (
 		}
 		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 		defer stop()
-		c.Run(ctx, func(s Standing) { note(s.State) })
+		c.Run(ctx, func(s CheckState) { note(s.State) })
 	})
 	return told
 }
@@ -137,10 +137,10 @@ func TestALinkWithoutACableCannotLoseIt(t *testing.T) {
 		{"no link at all", links.Link{}, false, "interface x: no such network interface"},
 	} {
 		k := oneLink{at: func(time.Duration) (links.Link, error) { return row.link, nil }, ports: row.ports}
-		if got := fmt.Sprint(AddressLink{"x"}.look(k)); got != row.want {
+		if got := fmt.Sprint(AddressLink{"x"}.checkLink(k)); got != row.want {
 			t.Errorf("%s: %s, want %s", row.name, got, row.want)
 		}
-		if (Interface{"x"}).look(k) == nil {
+		if (Interface{"x"}).checkLink(k) == nil {
 			t.Errorf("%s is good for adverts", row.name)
 		}
 	}

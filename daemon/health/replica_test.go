@@ -65,11 +65,11 @@ func TestAReplicaFallsLikeAGoodCheck(t *testing.T) {
 }
 
 func TestAReplicaHidesNoOtherFault(t *testing.T) {
-	standby, link := Standing{Name: "primary", State: Bad, Manager: "Patroni"}, Standing{Name: "link", State: Bad, Why: "down"}
-	if got := Sum([]Standing{standby}); got.Manager != "Patroni" || got.Fault == "" {
+	standby, link := CheckState{Name: "primary", State: Bad, Manager: "Patroni"}, CheckState{Name: "link", State: Bad, Why: "down"}
+	if got := Sum([]CheckState{standby}); got.Manager != "Patroni" || got.Fault == "" {
 		t.Errorf("a replica: %+v", got)
 	}
-	for _, all := range [][]Standing{{standby, link}, {link, standby}} {
+	for _, all := range [][]CheckState{{standby, link}, {link, standby}} {
 		if got := Sum(all); got.Manager != "" || got.Fault != "check link: down" {
 			t.Errorf("%+v: %+v", all, got)
 		}

@@ -102,7 +102,7 @@ func TestInitial(t *testing.T) {
 			}
 		})
 	}
-	if s := Begin(Options{Initial: Bad}); s.Why == "" || !s.Fault() || Sum([]Standing{s}).Wait != "" {
+	if s := Begin(Options{Initial: Bad}); s.Why == "" || !s.Fault() || Sum([]CheckState{s}).Wait != "" {
 		t.Errorf("%+v: a check that begins as bad is a fault with a reason", s)
 	}
 }

@@ -16,7 +16,7 @@ type Script struct {
 	Env  []string // beside [proc.Env]'s
 	User proc.User
 	// Follows names the program that chooses the primary, if the script checks for the primary.
-	// Exit status 10 then reports a healthy replica; see [Standing.Manager].
+	// Exit status 10 then reports a healthy replica; see [CheckState.Manager].
 	Follows string
 }
 

@@ -11,9 +11,9 @@ type Shared struct {
 	turn  chan struct{} // whoever takes it runs the check
 
 	mu    sync.Mutex
-	last  Standing // what was told last
+	last  CheckState // what was told last
 	told  bool
-	tells map[*func(Standing)]struct{}
+	tells map[*func(CheckState)]struct{}
 }
 
 // NewShared is a check that may be run several times at once.
@@ -22,7 +22,7 @@ func NewShared(o Options, p Probe) (*Shared, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Shared{check: c, turn: make(chan struct{}, 1), tells: map[*func(Standing)]struct{}{}}
+	s := &Shared{check: c, turn: make(chan struct{}, 1), tells: map[*func(CheckState)]struct{}{}}
 	s.turn <- struct{}{}
 	return s, nil
 }
@@ -32,7 +32,7 @@ func (s *Shared) Options() Options { return s.check.Options() }
 
 // Run tells how the check stands, as [Check.Run] does, until ctx ends; also how it stands by now when others run it
 // already. Nothing is told after Run has returned.
-func (s *Shared) Run(ctx context.Context, tell func(Standing)) {
+func (s *Shared) Run(ctx context.Context, tell func(CheckState)) {
 	s.enter(&tell)
 	defer s.leave(&tell)
 	select {
@@ -43,7 +43,7 @@ func (s *Shared) Run(ctx context.Context, tell func(Standing)) {
 	}
 }
 
-func (s *Shared) enter(tell *func(Standing)) {
+func (s *Shared) enter(tell *func(CheckState)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.tells[tell] = struct{}{}
@@ -52,13 +52,13 @@ func (s *Shared) enter(tell *func(Standing)) {
 	}
 }
 
-func (s *Shared) leave(tell *func(Standing)) {
+func (s *Shared) leave(tell *func(CheckState)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.tells, tell)
 }
 
-func (s *Shared) tell(now Standing) {
+func (s *Shared) tell(now CheckState) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.last, s.told = now, true

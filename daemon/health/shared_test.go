@@ -48,7 +48,7 @@ func TestSharedAsksOnceForMany(t *testing.T) {
 		var ended sync.WaitGroup
 		run := func(ctx context.Context, i int) {
 			ended.Go(func() {
-				s.Run(ctx, func(now Standing) {
+				s.Run(ctx, func(now CheckState) {
 					mu.Lock()
 					defer mu.Unlock()
 					stands[i] = now.State

@@ -17,8 +17,8 @@ const (
 
 func (s State) String() string { return [...]string{"unknown", "good", "bad"}[s] }
 
-// Standing is how a check stands.
-type Standing struct {
+// CheckState is how a check stands.
+type CheckState struct {
 	Name   string
 	State  State
 	Weight int
@@ -34,11 +34,11 @@ type Standing struct {
 
 // Fault reports whether the node must not hold the group because of this check. One that has found nothing out yet
 // is no fault, and no reason to begin either: see [Total.Wait].
-func (s Standing) Fault() bool { return (s.Weight == 0 || s.Fatal) && s.State == Bad }
+func (s CheckState) Fault() bool { return (s.Weight == 0 || s.Fatal) && s.State == Bad }
 
 // delta is what the check does to the priority: a positive weight is added while it is good, a negative one while it is
 // bad, as in keepalived. A counted one counts by its number while it can be read.
-func (s Standing) delta() int {
+func (s CheckState) delta() int {
 	switch {
 	case (s.Counted || s.Count != 1) && s.State == Good:
 		return s.Weight * s.Count
@@ -49,8 +49,8 @@ func (s Standing) delta() int {
 }
 
 // Begin is how a check stands that has heard nothing.
-func Begin(o Options) Standing {
-	s := Standing{Name: o.Name, State: o.Initial, Weight: o.Weight, Count: 1}
+func Begin(o Options) CheckState {
+	s := CheckState{Name: o.Name, State: o.Initial, Weight: o.Weight, Count: 1}
 	if s.State == Bad {
 		s.Why = "no result yet, and the check has initial: bad"
 	}
@@ -62,7 +62,7 @@ func Begin(o Options) Standing {
 type Tracker struct {
 	counts bool // its probe is a [Counter]
 	o      Options
-	now    Standing
+	now    CheckState
 	run    int // answers in a row that speak against the state
 
 	failures int // answers in a row that are neither good nor a healthy replica's
@@ -74,7 +74,7 @@ func NewTracker(o Options) *Tracker {
 }
 
 // Answer takes one answer, and reports whether it changed the standing.
-func (t *Tracker) Answer(count int, err error) (Standing, bool) {
+func (t *Tracker) Answer(count int, err error) (CheckState, bool) {
 	was := t.now
 	answer, needed := Good, t.o.Rise
 	if err != nil {
@@ -112,13 +112,13 @@ type Total struct {
 	Fault string // why the node must not hold the group; "" when it may
 	Wait  string // what hasn't been found out yet, of checks that could be a fault
 	Delta int    // to be added to the priority
-	// Manager is [Standing.Manager] if being a replica is the only fault.
+	// Manager is [CheckState.Manager] if being a replica is the only fault.
 	Manager string
 }
 
 // Sum adds up standings. The first fault, in the order of the file, is reported. Being a replica
 // comes last.
-func Sum(all []Standing) Total {
+func Sum(all []CheckState) Total {
 	var t Total
 	for _, s := range all {
 		t.Delta += s.delta()
@@ -134,7 +134,7 @@ func Sum(all []Standing) Total {
 
 // Weighted counts the checks with a weight that are bad or lower the priority, and those that have
 // no result yet.
-func Weighted(all []Standing) (failing, pending int) {
+func Weighted(all []CheckState) (failing, pending int) {
 	for _, s := range all {
 		switch {
 		case s.Weight == 0:

@@ -54,22 +54,22 @@ func TestTracker(t *testing.T) {
 }
 
 func TestSum(t *testing.T) {
-	good := func(w int) Standing { return Standing{Name: "x", State: Good, Weight: w, Count: 1} }
-	bad := func(w int) Standing { return Standing{Name: "x", State: Bad, Weight: w, Count: 1, Why: "no"} }
-	unknown := func(w int) Standing { return Standing{Name: "x", Weight: w, Count: 1} }
+	good := func(w int) CheckState { return CheckState{Name: "x", State: Good, Weight: w, Count: 1} }
+	bad := func(w int) CheckState { return CheckState{Name: "x", State: Bad, Weight: w, Count: 1, Why: "no"} }
+	unknown := func(w int) CheckState { return CheckState{Name: "x", Weight: w, Count: 1} }
 	for _, x := range []struct {
 		name string
-		in   []Standing
+		in   []CheckState
 		want Total
 	}{
 		{"nothing to check", nil, Total{}},
-		{"a fault", []Standing{good(0), bad(0)}, Total{Fault: "check x: no"}},
-		{"nothing known yet", []Standing{unknown(0)}, Total{Wait: "the health check 'x' has no result yet"}},
-		{"nothing is waited for that can be no fault", []Standing{unknown(-50), unknown(50)}, Total{}},
-		{"a negative weight counts while it is bad", []Standing{bad(-150), good(-20)}, Total{Delta: -150}},
-		{"a positive weight counts while it is good", []Standing{good(30), bad(40)}, Total{Delta: 30}},
-		{"weights add up", []Standing{good(30), bad(-40)}, Total{Delta: -10}},
-		{"a counted one counts by its number", []Standing{{State: Good, Weight: -2, Count: 30}, {State: Good, Weight: 5, Count: 0}}, Total{Delta: -60}},
+		{"a fault", []CheckState{good(0), bad(0)}, Total{Fault: "check x: no"}},
+		{"nothing known yet", []CheckState{unknown(0)}, Total{Wait: "the health check 'x' has no result yet"}},
+		{"nothing is waited for that can be no fault", []CheckState{unknown(-50), unknown(50)}, Total{}},
+		{"a negative weight counts while it is bad", []CheckState{bad(-150), good(-20)}, Total{Delta: -150}},
+		{"a positive weight counts while it is good", []CheckState{good(30), bad(40)}, Total{Delta: 30}},
+		{"weights add up", []CheckState{good(30), bad(-40)}, Total{Delta: -10}},
+		{"a counted one counts by its number", []CheckState{{State: Good, Weight: -2, Count: 30}, {State: Good, Weight: 5, Count: 0}}, Total{Delta: -60}},
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			if diff := cmp.Diff(x.want, Sum(x.in)); diff != "" {
@@ -103,9 +103,9 @@ func TestAFileCountsItsWeightByItsNumber(t *testing.T) {
 				t.Fatal(err)
 			}
 			ctx, cancel := context.WithCancel(t.Context())
-			c.Run(ctx, func(s Standing) {
+			c.Run(ctx, func(s CheckState) {
 				cancel()
-				if got := Sum([]Standing{s}).Delta; got != x.want {
+				if got := Sum([]CheckState{s}).Delta; got != x.want {
 					t.Errorf("%T with %d and the weight %d: %d, want %d", probe, x.number, x.weight, got, x.want)
 				}
 			})

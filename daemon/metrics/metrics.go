@@ -34,8 +34,8 @@ type Adverts struct {
 
 // Counters count what happens on a node. They may be used by several goroutines.
 type Counters struct {
-	beats        *prometheus.CounterVec
-	beatTook     prometheus.Histogram
+	renewals     *prometheus.CounterVec
+	renewalTook  prometheus.Histogram
 	hooks        *prometheus.CounterVec
 	hookTook     *prometheus.SummaryVec
 	checks       *prometheus.CounterVec
@@ -57,8 +57,8 @@ func NewCounters(adverts func() []Adverts) *Counters {
 		adverts = func() []Adverts { return nil }
 	}
 	c := &Counters{
-		beats: count("solevip_beats_total", "Lease renewals of this node by outcome: agreed, refused or lost (no answer in time).", "outcome"),
-		beatTook: prometheus.NewHistogram(prometheus.HistogramOpts{
+		renewals: count("solevip_beats_total", "Lease renewals of this node by outcome: agreed, refused or lost (no answer in time).", "outcome"),
+		renewalTook: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "solevip_beat_duration_seconds", Help: "Time from sending a lease renewal until it was agreed.",
 			Buckets: []float64{.0005, .001, .002, .005, .01, .02, .05, .1, .2, .5, 1, 2, 5},
 		}),
@@ -71,16 +71,16 @@ func NewCounters(adverts func() []Adverts) *Counters {
 		advertCounts: adverts,
 	}
 	for _, outcome := range []string{"agreed", "refused", "lost"} { // as ExpectHook
-		c.beats.WithLabelValues(outcome)
+		c.renewals.WithLabelValues(outcome)
 	}
 	return c
 }
 
-// Beat counts a beat.
-func (c *Counters) Beat(outcome string, took time.Duration) {
-	c.beats.WithLabelValues(outcome).Inc()
+// Renewal counts a beat.
+func (c *Counters) Renewal(outcome string, took time.Duration) {
+	c.renewals.WithLabelValues(outcome).Inc()
 	if outcome == "agreed" {
-		c.beatTook.Observe(took.Seconds())
+		c.renewalTook.Observe(took.Seconds())
 	}
 }
 
@@ -149,7 +149,7 @@ func Handler(o Options) http.Handler {
 	c := o.Counters
 	prometheus.WrapRegistererWith(prometheus.Labels{"cluster": o.Cluster}, r).MustRegister(
 		&statusCollector{node: o.Node, version: o.Version, log: o.Log}, advertCollector{c.advertCounts},
-		c.beats, c.beatTook, c.hooks, c.hookTook, c.checks, c.checkTook, c.fences, c.fenceTook,
+		c.renewals, c.renewalTook, c.hooks, c.hookTook, c.checks, c.checkTook, c.fences, c.fenceTook,
 	)
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(r, promhttp.HandlerOpts{

@@ -62,12 +62,12 @@ var whole = api.Status{
 	Maintenance:  &api.Maintenance{LeftMS: 90_000},
 	Certificates: []api.Certificate{{Section: "cluster.tls", Ends: "2027-01-01T00:00:00Z"}, {Section: "ledger.etcd.tls"}},
 	Nodes: []api.Machine{
-		{Name: "db1", Role: "member", BeatAgeMS: 250, Watchdog: &api.Watchdog{Armed: true, Evidence: true}},
-		{Name: "db2", Role: "member", BeatAgeMS: 9500, Fenced: true, Barred: true, FencePathOK: new(bool), FencePaths: []api.FencePath{
+		{Name: "db1", Role: "member", RenewalAgeMS: 250, Watchdog: &api.Watchdog{Armed: true, Evidence: true}},
+		{Name: "db2", Role: "member", RenewalAgeMS: 9500, Fenced: true, Barred: true, FencePathOK: new(bool), FencePaths: []api.FencePath{
 			{Level: 1, Device: "agent fence_apc", OK: true, CheckAgeMS: 31_000},
 			{Level: 1, Device: "agent fence_apc", OK: false, CheckAgeMS: 30_000},
 		}},
-		{Name: "arb", Role: "arbiter", BeatAgeMS: -1},
+		{Name: "arb", Role: "arbiter", RenewalAgeMS: -1},
 	},
 	Groups: []api.Group{
 		{Name: "mysql", Protection: "fence", Role: "claiming", Holder: "db1", Epoch: 1 << 32, Suspect: "db2", DeadlineMS: 2400,
@@ -79,7 +79,7 @@ var whole = api.Status{
 				{Kind: "addresses", Name: "addresses", Members: []api.ServiceMember{{Node: "db1", State: api.ServiceRunning}}},
 			},
 			Checks: []api.Check{{Name: "disk", State: "bad"}},
-			Database: &api.Database{Writer: "db1", Partner: "db2", ReplicaProblems: []api.Problem{{Code: "database-not-receiving", Node: "db3"}}, Nodes: []api.DatabaseNode{{Node: "db2", Complete: true, MayTakeOver: true}}, Server: &api.DatabaseServer{Up: true, Writable: true, Waiting: 3, OldestWaitMS: 2000, LagMS: 1500, Extra: "x",
+			Database: &api.Database{Primary: "db1", Standby: "db2", ReplicaProblems: []api.Problem{{Code: "database-not-receiving", Node: "db3"}}, Nodes: []api.DatabaseNode{{Node: "db2", Complete: true, MayTakeOver: true}}, Server: &api.DatabaseServer{Up: true, Writable: true, Waiting: 3, OldestWaitMS: 2000, LagMS: 1500, Errant: "x",
 				Problems: []api.DatabaseProblem{{Text: "a", Breaks: true}, {Text: "b"}}}}},
 		{Name: "web", Protection: "vrrp", Role: "arbiter"},
 	},
@@ -88,7 +88,7 @@ var whole = api.Status{
 			Checks: []api.ServerCheck{{Name: "tcp", State: "good"}}},
 		{Address: "10.0.0.11", State: "draining"},
 	}}},
-	Served: []api.Served{{Cluster: "shop", Nodes: []api.ServedNode{{Name: "s1", BeatAgeMS: 400}, {Name: "s2", BeatAgeMS: -1}}}},
+	Served: []api.Served{{Cluster: "shop", Nodes: []api.ServedNode{{Name: "s1", RenewalAgeMS: 400}, {Name: "s2", RenewalAgeMS: -1}}}},
 }
 
 // counted are counters of which each has counted something.
@@ -96,8 +96,8 @@ func counted() *Counters {
 	c := NewCounters(func() []Adverts {
 		return []Adverts{{Interface: "eth0", Sent: 5, Received: 3, Dropped: map[string]uint64{"ttl": 2}}}
 	})
-	c.Beat("agreed", 3*time.Millisecond)
-	c.Beat("lost", time.Second) // its time says nothing about the ledger's
+	c.Renewal("agreed", 3*time.Millisecond)
+	c.Renewal("lost", time.Second) // its time says nothing about the ledger's
 	c.ExpectHook("mysql", "promote")
 	c.ExpectCheck("mysql", "disk")
 	c.Hook("mysql", "promote", "ok", 2*time.Second)
@@ -136,7 +136,7 @@ func TestDaemonThatDoesNotAnswerShowsNoState(t *testing.T) {
 }
 
 func TestNoLedgerHasNoQuorumToMiss(t *testing.T) {
-	s := api.Status{Nodes: []api.Machine{{Name: "lb1", Role: "member", BeatAgeMS: -1}}, Groups: []api.Group{{Name: "web", Protection: "vrrp", Role: "holder"}}}
+	s := api.Status{Nodes: []api.Machine{{Name: "lb1", Role: "member", RenewalAgeMS: -1}}, Groups: []api.Group{{Name: "web", Protection: "vrrp", Role: "holder"}}}
 	got := strings.Join(scraped(t, node{status: s}, NewCounters(nil)), "\n")
 	for _, name := range []string{"solevip_ledger_quorum", "solevip_node_beat_age_seconds"} {
 		if strings.Contains(got, name) {

@@ -102,10 +102,10 @@ func carries(scrape, metrics []string, label string) bool {
 func TestADatabaseThatIsWellMeetsNoAlert(t *testing.T) {
 	unset := &api.DatabaseServer{NotSetUp: true, Problems: []api.DatabaseProblem{{Breaks: true}}}
 	for name, d := range map[string]*api.Database{
-		"busy":                   {Writer: "a", Partner: "b", Nodes: []api.DatabaseNode{{Node: "b", Complete: true, MayTakeOver: true}}, Server: &api.DatabaseServer{Waiting: 9}},
-		"its partner on standby": {Writer: "a", Partner: "b", Nodes: []api.DatabaseNode{{Node: "b", Complete: true}}, Server: &api.DatabaseServer{}},
+		"busy":                   {Primary: "a", Standby: "b", Nodes: []api.DatabaseNode{{Node: "b", Complete: true, MayTakeOver: true}}, Server: &api.DatabaseServer{Waiting: 9}},
+		"its partner on standby": {Primary: "a", Standby: "b", Nodes: []api.DatabaseNode{{Node: "b", Complete: true}}, Server: &api.DatabaseServer{}},
 		"before db init":         {Server: unset},
-		"detached":               {Writer: "a", DetachedBy: "root", Server: &api.DatabaseServer{}},
+		"detached":               {Primary: "a", DetachedBy: "root", Server: &api.DatabaseServer{}},
 	} {
 		scrape := scraped(t, node{status: api.Status{Groups: []api.Group{{Name: "g", Database: d}}}}, counted())
 		for _, gauge := range []string{"solevip_database_alone{", "solevip_database_oldest_wait_seconds{", `solevip_database_problems{breaks="yes"`} {
@@ -116,12 +116,12 @@ func TestADatabaseThatIsWellMeetsNoAlert(t *testing.T) {
 	}
 }
 
-func TestAWriterWithoutAProvedPartnerIsAlone(t *testing.T) {
-	for _, partner := range []string{"", "b"} {
-		d := &api.Database{Writer: "a", Partner: partner, Nodes: []api.DatabaseNode{{Node: "a", Complete: true}, {Node: "b"}}}
+func TestAPrimaryWithoutAProvedStandbyIsAlone(t *testing.T) {
+	for _, standby := range []string{"", "b"} {
+		d := &api.Database{Primary: "a", Standby: standby, Nodes: []api.DatabaseNode{{Node: "a", Complete: true}, {Node: "b"}}}
 		scrape := scraped(t, node{status: api.Status{Groups: []api.Group{{Name: "g", Database: d}}}}, counted())
 		if !slices.Contains(scrape, `solevip_database_alone{cluster="orders",group="g"} 1`) {
-			t.Errorf("with the partner %q it is not alone", partner)
+			t.Errorf("with the partner %q it is not alone", standby)
 		}
 	}
 }

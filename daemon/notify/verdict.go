@@ -64,7 +64,7 @@ func (t *Teller) Verdicts(at time.Time, now time.Duration, groups []Judged) []Ev
 			w = &watch{began: now}
 			t.watches[g.Group] = w
 		}
-		if w.look(now, g, t.incidents[g.Group]) {
+		if w.observe(now, g, t.incidents[g.Group]) {
 			due[findingOf(g.Verdict)] = true
 		}
 	}
@@ -99,8 +99,8 @@ func isNews(v api.Verdict, open Incident) bool {
 	return !v.Passing && v.Cause.Code != open.Code
 }
 
-// look takes the group's verdict, and reports whether an event is due.
-func (w *watch) look(now time.Duration, g Judged, open Incident) bool {
+// observe takes the group's verdict, and reports whether an event is due.
+func (w *watch) observe(now time.Duration, g Judged, open Incident) bool {
 	v, changed := g.Verdict, g.Verdict.State != w.state
 	w.state, w.wasReady = v.State, w.wasReady || v.State == api.StateReady
 	if !isNews(v, open) {

@@ -43,7 +43,7 @@ func newWatcher(node string, witnesses ...Witness) *watcher {
 	return &watcher{Teller: NewTeller("orders", node, "x1"), like: Judged{Group: "db", Witnesses: witnesses}}
 }
 
-func (w *watcher) look(groups ...Judged) []Event {
+func (w *watcher) observe(groups ...Judged) []Event {
 	now := time.Duration(w.second) * time.Second
 	w.second++
 	return w.Verdicts(noon.Add(now), now, groups)
@@ -53,7 +53,7 @@ func (w *watcher) see(spells ...spell) (events []Event) {
 	for _, s := range spells {
 		for range s.seconds {
 			w.like.Verdict = s.Verdict
-			events = append(events, w.look(w.like)...)
+			events = append(events, w.observe(w.like)...)
 		}
 	}
 	return events
@@ -145,7 +145,7 @@ func TestHundredsOfGroupsWithOneCauseAreOneMail(t *testing.T) {
 				groups[i].Verdict = alone
 			}
 		}
-		for _, e := range w.look(groups...) {
+		for _, e := range w.observe(groups...) {
 			mail.Put(0, e)
 		}
 	}

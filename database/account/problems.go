@@ -12,9 +12,9 @@ import (
 // checkEvery is how often a server's accounts are compared with a file that hasn't changed.
 const checkEvery = 5 * time.Second
 
-// Standing is how a server's account stands.
-type Standing struct {
-	Writer  bool
+// Condition is how a server's account stands.
+type Condition struct {
+	Primary bool
 	InTable bool       // the password is still in the table of an earlier release
 	Differs bool       // the server, or its replica's login, isn't as the file says
 	Lockout string     // a rule of the operator's that members can't meet
@@ -31,7 +31,7 @@ type finding struct {
 
 // Problems are those that a look reports. A check that fails, as on a server without the account,
 // finds none.
-func (s *Store) Problems(check func() (Standing, error)) []dbstate.Problem {
+func (s *Store) Problems(check func() (Condition, error)) []dbstate.Problem {
 	r, _ := s.read()
 	about := fmt.Sprint(r.Made, r.Sources, r.Given)
 	s.mu.Lock()
@@ -41,12 +41,12 @@ func (s *Store) Problems(check func() (Standing, error)) []dbstate.Problem {
 		return nil
 	}
 	now := finding{about: about, at: time.Now()}
-	if standing, err := check(); err == nil {
-		now.problems = s.problems(standing, r.Secret)
-		if standing.Crowded.IsValid() {
+	if condition, err := check(); err == nil {
+		now.problems = s.problems(condition, r.Secret)
+		if condition.Crowded.IsValid() {
 			now.problems = append(now.problems, dbstate.Problem{
 				Code: problem.ReplicationAccount, Remedy: OwnAddressRemedy, Warns: true,
-				Text: "several members connect from " + standing.Crowded.String() +
+				Text: "several members connect from " + condition.Crowded.String() +
 					", so none of them can replace another that has failed as the standby",
 			})
 		}
@@ -57,29 +57,29 @@ func (s *Store) Problems(check func() (Standing, error)) []dbstate.Problem {
 	return now.problems
 }
 
-func (s *Store) problems(is Standing, secret Secret) []dbstate.Problem {
+func (s *Store) problems(is Condition, secret Secret) []dbstate.Problem {
 	p := dbstate.Problem{Code: problem.ReplicationAccount}
 	switch {
 	case is.Lockout != "" && s.Shared():
-		p.Text, p.Remedy, p.Warns, p.Mendable = is.Lockout, CertificateRemedy, true, is.Differs
+		p.Text, p.Remedy, p.Warns, p.Fixable = is.Lockout, CertificateRemedy, true, is.Differs
 	case is.InTable && is.Differs:
-		p.Text, p.Mendable = "the replication account is gone, as after a dump was loaded; solevip creates it", true
+		p.Text, p.Fixable = "the replication account is gone, as after a dump was loaded; solevip creates it", true
 	case !s.Shared():
 		return nil
-	case is.InTable && is.Writer:
+	case is.InTable && is.Primary:
 		p.Text = "the replication password is in the table solevip.account, and is valid from every address"
 		p.Remedy, p.Verb = "to replace it, when all members run this release", "init"
 	case is.InTable:
 		return nil
 	case secret.Password == "":
-		p.Text, p.Mendable = "solevip is fetching the replication password from another member, to store it in "+s.path, true
-		if is.Writer {
+		p.Text, p.Fixable = "solevip is fetching the replication password from another member, to store it in "+s.path, true
+		if is.Primary {
 			p.Remedy, p.Verb = "if this persists, create a new password", "init"
 		}
 	case is.Differs:
-		p.Text, p.Mendable = "the replication account doesn't match a member's current password, address or TLS requirement; solevip updates the account", true
+		p.Text, p.Fixable = "the replication account doesn't match a member's current password, address or TLS requirement; solevip updates the account", true
 	case is.TLSDiffers:
-		p.Code, p.Mendable = problem.BeingMended, true
+		p.Code, p.Fixable = problem.BeingFixed, true
 		p.Text = "solevip makes the replication account require TLS, if the server offers it"
 	default:
 		return nil

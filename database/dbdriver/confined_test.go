@@ -78,7 +78,7 @@ func (s site) driver() database.Driver {
 func (s site) use(d database.Driver) error {
 	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
 	defer cancel()
-	d.Look(ctx)
+	d.Check(ctx)
 	_ = d.Kill(ctx)
 	_ = d.Replace(ctx, strings.NewReader(""))
 	return d.Start(ctx, database.Replica)

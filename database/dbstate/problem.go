@@ -19,8 +19,8 @@ type Problem struct {
 	Gap bool
 	// Warns says that it needs a human, although it doesn't make a failover unsafe.
 	Warns bool
-	// Mendable says that the driver's Mend corrects it.
-	Mendable bool
+	// Fixable says that the driver's Fix corrects it.
+	Fixable bool
 	// LostByMove says that a move to this server loses something other than writes. A switchover is refused.
 	LostByMove bool
 	// Kept says that it names what solevip removed from the server, and kept beside the data.

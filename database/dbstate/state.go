@@ -14,9 +14,9 @@ type State struct {
 	// Up says that it answers on a connection that solevip keeps. Logins may be slow or refused.
 	Up       bool
 	Writable bool // by clients
-	// Life is a text that changes when the server may have forgotten what it acknowledged as a replica. It holds
+	// RunID is a text that changes when the server may have forgotten what it acknowledged as a replica. It holds
 	// neither spaces nor control characters.
-	Life string
+	RunID string
 	// Started changes with each start of the server. A rehearsal needs it.
 	Started string
 	// Copy identifies this copy of the data: one word that stays through restarts and rewinds, and
@@ -133,8 +133,8 @@ const (
 	OnUnknown Obstacle = iota
 	// OnLock is a lock that a session holds or waits for, such as a backup's.
 	OnLock
-	// OnPartner is the standby's answer, also to a commit ahead in the queue.
-	OnPartner
+	// OnStandby is the standby's answer, also to a commit ahead in the queue.
+	OnStandby
 	// OnQueue is a turn behind clients' work that advances, such as a large commit.
 	OnQueue
 	// OnStorage is a write or a sync, or room on a disk.

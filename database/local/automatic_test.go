@@ -25,7 +25,7 @@ func TestOnlyTheDataOfAnAutomaticRebuildHaveItsToken(t *testing.T) {
 	}
 
 	receive("one", "second")
-	if must(t, e.Mend()); state() != (dbstate.Rebuild{}) {
+	if must(t, e.Fix()); state() != (dbstate.Rebuild{}) {
 		t.Errorf("after a crash before the exchange: %+v", state())
 	}
 

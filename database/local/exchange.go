@@ -60,7 +60,7 @@ func (e Exchange) gone() string    { return filepath.Join(e.Data, ".solevip-gone
 // Begin clears away what an earlier exchange left. Its old data must go, or a failure of this one
 // would bring them back in place of the present ones.
 func (e Exchange) Begin() error {
-	if err := e.Mend(); err != nil {
+	if err := e.Fix(); err != nil {
 		return err
 	}
 	return e.Forget()
@@ -86,9 +86,9 @@ func Finishing(parent context.Context) (context.Context, context.CancelFunc) {
 	return ctx, func() { release(); cancel(nil) }
 }
 
-// Mend ends what a crash interrupted: the old data come back, unless the new ones had all taken
+// Fix ends what a crash interrupted: the old data come back, unless the new ones had all taken
 // their place.
-func (e Exchange) Mend() error {
+func (e Exchange) Fix() error {
 	if err := e.user().Check(); err != nil {
 		return err
 	}
@@ -189,7 +189,7 @@ func (e Exchange) Do() error {
 
 // Undo brings the old data back. Without any aside it does nothing.
 func (e Exchange) Undo() error {
-	// With this folder, Mend finishes an Undo that a crash interrupts.
+	// With this folder, Fix finishes an Undo that a crash interrupts.
 	if err := errors.Join(e.mkdir(e.Fresh()), e.sync(e.Data)); err != nil && !isFull(err) {
 		return err
 	}

@@ -55,8 +55,8 @@ func TestInterruptedExchange(t *testing.T) {
 		for _, step := range steps[:crash+1] {
 			must(t, step(e))
 		}
-		must(t, e.Mend())
-		must(t, e.Mend())
+		must(t, e.Fix())
+		must(t, e.Fix())
 		if got := read(e.Data); got != old {
 			t.Errorf("after step %d: %s", crash, got)
 		}
@@ -65,7 +65,7 @@ func TestInterruptedExchange(t *testing.T) {
 	fill(e.Data, "old")
 	fill(e.Fresh(), "new")
 	must(t, e.Do())
-	must(t, e.Mend())
+	must(t, e.Fix())
 	must(t, e.Forget())
 	if got := read(e.Data); got != strings.ReplaceAll(old, "old", "new") {
 		t.Errorf("after all: %s", got)
@@ -85,7 +85,7 @@ func TestDataOfAnEarlierExchangeNeverComeBack(t *testing.T) {
 		must(t, e.Do())
 	}
 	receive("broken off")
-	must(t, e.Mend())
+	must(t, e.Fix())
 	if text, err := os.ReadFile(e.Data + "/mysql"); string(text) != "third" || e.Pending() {
 		t.Errorf("the data are %q: %v", text, err)
 	}

@@ -55,12 +55,12 @@ func testOtherDisk(t *testing.T, attach func(t *testing.T, disk, folder string))
 		steps func(e, there Exchange) []error
 		want  string
 	}{
-		"all goes well":               {func(e, _ Exchange) []error { return []error{e.Do(), e.Mend(), e.Forget()} }, "new"},
+		"all goes well":               {func(e, _ Exchange) []error { return []error{e.Do(), e.Fix(), e.Forget()} }, "new"},
 		"the copy doesn't start":      {func(e, _ Exchange) []error { return []error{e.Do(), e.Undo()} }, "old"},
 		"it is given up":              {func(e, _ Exchange) []error { return []error{e.Discard()} }, "old"},
-		"a crash comes between disks": {func(e, there Exchange) []error { return []error{there.Do(), e.Mend()} }, "old"},
+		"a crash comes between disks": {func(e, there Exchange) []error { return []error{there.Do(), e.Fix()} }, "old"},
 		"a crash comes while the link is aside": {func(e, there Exchange) []error {
-			return []error{there.Do(), os.Mkdir(e.leaving(), 0o700), e.move(e.Data, e.leaving(), false), e.Mend()}
+			return []error{there.Do(), os.Mkdir(e.leaving(), 0o700), e.move(e.Data, e.leaving(), false), e.Fix()}
 		}, "old"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -39,9 +39,9 @@ func TestSpacesAreExchangedWithTheData(t *testing.T) {
 			steps func(e Exchange) []error
 			want  string
 		}{
-			"all goes well":               {func(e Exchange) []error { return []error{e.Do(), e.Mend(), e.Forget(), e.MoveKeptOut()} }, "new"},
+			"all goes well":               {func(e Exchange) []error { return []error{e.Do(), e.Fix(), e.Forget(), e.MoveKeptOut()} }, "new"},
 			"it is given up":              {func(e Exchange) []error { return []error{e.Discard()} }, "old"},
-			"a crash comes between disks": {func(e Exchange) []error { return []error{e.disks()[0].Do(), e.Mend()} }, "old"},
+			"a crash comes between disks": {func(e Exchange) []error { return []error{e.disks()[0].Do(), e.Fix()} }, "old"},
 			"the trial fails":             {func(e Exchange) []error { e.OnTrial = true; return []error{e.Do(), e.Forget(), e.Undo()} }, "old"},
 		} {
 			t.Run(layout+", "+name, func(t *testing.T) {
@@ -94,7 +94,7 @@ func TestNoLinkLeadsAnExchangeOutOfTheData(t *testing.T) {
 		put(t, "the data's", e.Data+"/global", e.Data+"/own.conf")
 		put(t, "elsewhere", root+"/other/global", root+"/other/own.conf")
 		must(t, os.Symlink(root+"/other", filepath.Join(e.Data, name)))
-		for _, step := range []func() error{e.Adopt, e.Do, e.Undo, e.Mend, e.Forget} {
+		for _, step := range []func() error{e.Adopt, e.Do, e.Undo, e.Fix, e.Forget} {
 			_ = step() // it may refuse
 			holds(t, "elsewhere", root+"/other/global", root+"/other/own.conf")
 		}

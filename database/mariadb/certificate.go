@@ -151,7 +151,7 @@ func (ce certificate) problems(f facts) []dbstate.Problem {
 	p := dbstate.Problem{Code: problem.ReplicationUnprotected, Warns: true}
 	switch {
 	case ce.applies && (!ce.isInstalled() || ce.lacksAddress()):
-		p = dbstate.Problem{Code: problem.BeingMended, Mendable: true}
+		p = dbstate.Problem{Code: problem.BeingFixed, Fixable: true}
 		p.Text = "solevip creates a certificate with this server's address, for replication"
 	case ce.applies && f.set["ssl_cert"] == "":
 		p.Text = "replication from this server is not encrypted until it restarts with its certificate"

@@ -35,7 +35,7 @@ func (n *node) connect(other *node) {
 }
 
 func (n *node) isUnprotected() bool {
-	return slices.ContainsFunc(n.look().Problems, func(p dbstate.Problem) bool {
+	return slices.ContainsFunc(n.check().Problems, func(p dbstate.Problem) bool {
 		return p.Code == problem.ReplicationUnprotected
 	})
 }
@@ -52,14 +52,14 @@ func TestAPairWithoutCertificatesIsProtectedAfterItsRestarts(t *testing.T) {
 	const options = "log_bin = binlog\nlog_slave_updates\nskip_name_resolve"
 	a, b := newPlain(t, "a", options), newPlain(t, "b", options)
 	for i, n := range []*node{a, b} {
-		must(t, n.Start(n.ctx(), database.Writer))
+		must(t, n.Start(n.ctx(), database.Primary))
 		steps, err := n.Setup(n.ctx(), Plan{Group: "orders", Managed: true, Data: n == a, ID: uint32(10 + i)})
 		must(t, err)
 		for _, step := range steps {
 			must(t, step.Do(n.ctx()))
 		}
 	}
-	must(t, errors.Join(a.Open(a.ctx(), false), b.Follow(b.ctx(), a.peer, true), a.Pair(a.ctx(), b.peer)))
+	must(t, errors.Join(a.Promote(a.ctx(), false), b.Follow(b.ctx(), a.peer, true), a.EnableSync(a.ctx(), b.peer)))
 
 	// b's certificate is a copy from the time when it was no member.
 	copied, err := servercert.New([]netip.Addr{netip.MustParseAddr("192.0.2.1")})
@@ -71,25 +71,25 @@ func TestAPairWithoutCertificatesIsProtectedAfterItsRestarts(t *testing.T) {
 	orders := a.shop(2)
 	for _, n := range []*node{a, b} {
 		before := n.host.Find()
-		if must(t, n.Mend(n.ctx())); !n.isUnprotected() || n.host.Find() != before {
-			t.Errorf("%s was restarted, or doesn't ask for it: %s", n.name, text(n.look()))
+		if must(t, n.Fix(n.ctx())); !n.isUnprotected() || n.host.Find() != before {
+			t.Errorf("%s was restarted, or doesn't ask for it: %s", n.name, text(n.check()))
 		}
 	}
 	orders.more(20)
 	b.restartAsReplica()
-	must(t, errors.Join(b.Follow(b.ctx(), a.peer, true), a.Pair(a.ctx(), b.peer)))
+	must(t, errors.Join(b.Follow(b.ctx(), a.peer, true), a.EnableSync(a.ctx(), b.peer)))
 	orders.more(20)
 	orders.stop()
 
-	must(t, a.Close(a.ctx(), true))
-	_, err = b.Complete(b.ctx())
-	must(t, errors.Join(err, b.Open(b.ctx(), false)))
+	must(t, a.Demote(a.ctx(), true))
+	_, err = b.CatchUp(b.ctx())
+	must(t, errors.Join(err, b.Promote(b.ctx(), false)))
 	a.restartAsReplica()
-	must(t, errors.Join(a.Follow(a.ctx(), b.peer, true), b.Pair(b.ctx(), a.peer)))
+	must(t, errors.Join(a.Follow(a.ctx(), b.peer, true), b.EnableSync(b.ctx(), a.peer)))
 	b.has(orders)
 	status, err := mysqlbase.Once(a.ctx(), a.host.Session, "SHOW SLAVE STATUS")
 	if err != nil || status["master_ssl_verify_server_cert"] != "Yes" || status["master_ssl_ca_file"] == "" ||
 		a.isUnprotected() || b.isUnprotected() {
-		t.Errorf("%v: %v\n%s%s", err, status, text(a.look()), text(b.look()))
+		t.Errorf("%v: %v\n%s%s", err, status, text(a.check()), text(b.check()))
 	}
 }

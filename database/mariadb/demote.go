@@ -19,14 +19,14 @@ type demotion struct {
 	events  bool // the event scheduler ran
 }
 
-// Close kills a server on which a commit waits for an unresponsive replica. Nothing else works:
+// Demote kills a server on which a commit waits for an unresponsive replica. Nothing else works:
 // read_only waits for the commit, and KILL would commit it on this server only.
-func (ro *role) Close(ctx context.Context, patient bool) error {
+func (ro *role) Demote(ctx context.Context, patient bool) error {
 	if ro.host.Gone() {
 		return nil
 	}
 	ro.tasks.suspend()
-	return ro.host.CloseOrKill(ctx, patient, ro.demoteGracefully)
+	return ro.host.DemoteOrKill(ctx, patient, ro.demoteGracefully)
 }
 
 var errWaits = errors.New("a commit is waiting for a semi-sync acknowledgement, and no replica is responding")
@@ -88,14 +88,14 @@ func (ro *role) beginDemotion(ctx context.Context, c *session, f facts) error {
 func (c *session) endHeartbeat(ctx context.Context, f facts) error {
 	began := time.Now()
 	return mysqlbase.Until(ctx, func() (done bool, err error) {
-		beat := f.firstWaiting()
+		heartbeat := f.firstWaiting()
 		switch {
-		case beat["info"] != mysqlbase.HeartbeatCommit || beat["user"] != c.db.o.User:
+		case heartbeat["info"] != mysqlbase.HeartbeatCommit || heartbeat["user"] != c.db.o.User:
 			return true, nil
-		case slices.ContainsFunc(f.threads, func(t map[string]string) bool { return t["id"] != beat["id"] && mayCommit(t) }):
+		case slices.ContainsFunc(f.threads, func(t map[string]string) bool { return t["id"] != heartbeat["id"] && mayCommit(t) }):
 			done = time.Since(began) > stuckAfter
-		case !f.hasAckClient() || overdue(beat):
-			if err := c.Exec(ctx, "KILL QUERY ID "+beat["query_id"]); err != nil && !mysqlbase.Is(err, errNoSuchQuery) {
+		case !f.hasAckClient() || overdue(heartbeat):
+			if err := c.Exec(ctx, "KILL QUERY ID "+heartbeat["query_id"]); err != nil && !mysqlbase.Is(err, errNoSuchQuery) {
 				return true, err
 			}
 		}
@@ -175,7 +175,7 @@ func (c *session) killSessions(ctx context.Context, which []string) (int, error)
 	return n, nil
 }
 
-func (ro *role) Reopen(ctx context.Context) error {
+func (ro *role) UndoDemote(ctx context.Context) error {
 	return ro.db.withFacts(ctx, func(c *session, f facts) error {
 		ro.mu.Lock()
 		demoted := ro.demoted

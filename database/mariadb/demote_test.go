@@ -27,7 +27,7 @@ func TestClose(t *testing.T) {
 		{"an idle transaction", "app", []string{"START TRANSACTION", "INSERT INTO shop.orders VALUES (6000000, 'idle')"}, "SELECT SLEEP(1000)"},
 		{"a global read lock", "root", []string{"FLUSH TABLES WITH READ LOCK"}, "SELECT SLEEP(1000)"},
 	} {
-		life, orders := a.host.Find(), a.shop(3)
+		run, orders := a.host.Find(), a.shop(3)
 		if row.name != "a global read lock" {
 			orders.more(10)
 		}
@@ -41,8 +41,8 @@ func TestClose(t *testing.T) {
 		a.await("the client is busy", func() bool {
 			return a.get("SELECT COUNT(*) FROM information_schema.processlist WHERE state = 'User sleep'") == "1"
 		})
-		must(t, a.Close(a.ctx(), false))
-		if a.host.Find() != life {
+		must(t, a.Demote(a.ctx(), false))
+		if a.host.Find() != run {
 			t.Fatalf("%s: the server was killed", row.name)
 		}
 		if err := <-ended; err == nil {
@@ -52,11 +52,11 @@ func TestClose(t *testing.T) {
 		if _, err := a.client("app").Exec("INSERT INTO shop.orders VALUES (7000000, 'late')"); err == nil || !strings.Contains(err.Error(), "read-only") {
 			t.Errorf("%s: a write after the server was closed: %v", row.name, err)
 		}
-		must(t, a.Close(a.ctx(), false)) // again
+		must(t, a.Demote(a.ctx(), false)) // again
 		if orders.count() > before+3 {
 			t.Errorf("%s: orders are accepted", row.name)
 		}
-		must(t, a.Reopen(a.ctx()))
+		must(t, a.UndoDemote(a.ctx()))
 		orders.more(10)
 		orders.stop()
 	}
@@ -66,15 +66,15 @@ func TestClose(t *testing.T) {
 		_, err := xa.Exec(text)
 		must(t, err)
 	}
-	must(t, a.Close(a.ctx(), false))
-	_, err := b.Complete(b.ctx())
+	must(t, a.Demote(a.ctx(), false))
+	_, err := b.CatchUp(b.ctx())
 	must(t, err)
-	must(t, b.Open(b.ctx(), false))
+	must(t, b.Promote(b.ctx(), false))
 	b.do("XA COMMIT 'x'")
 	if b.get("SELECT who FROM shop.orders WHERE id = 8000000") != "xa" {
 		t.Error("the prepared transaction is lost")
 	}
-	if err := a.Reopen(a.ctx()); err != nil {
+	if err := a.UndoDemote(a.ctx()); err != nil {
 		t.Error(err) // nothing says here that somebody else is the writer
 	}
 }
@@ -97,12 +97,12 @@ func TestPatientClose(t *testing.T) {
 	write(1000)
 	ctx, cancel := context.WithTimeout(a.ctx(), 3*time.Second)
 	defer cancel()
-	if err := a.Close(ctx, true); err == nil {
+	if err := a.Demote(ctx, true); err == nil {
 		t.Error("closed, though a write goes on")
 	} else {
 		t.Log(err)
 	}
-	must(t, a.Reopen(a.ctx()))
+	must(t, a.UndoDemote(a.ctx()))
 	if got := a.get("SELECT CONCAT(@@read_only, @@event_scheduler)"); got != "OFFON" {
 		t.Errorf("after it was taken back there is %s", got)
 	}
@@ -112,14 +112,14 @@ func TestPatientClose(t *testing.T) {
 	<-ended
 
 	write(2)
-	must(t, a.Close(a.ctx(), true))
+	must(t, a.Demote(a.ctx(), true))
 	if err := <-ended; err != nil {
 		t.Errorf("a write that had begun ends with %v", err)
 	}
 	if got := a.get("SELECT CONCAT(@@read_only, @@event_scheduler)"); got != "ONOFF" {
 		t.Errorf("after it was closed there is %s", got)
 	}
-	_, err := b.Complete(b.ctx())
+	_, err := b.CatchUp(b.ctx())
 	must(t, err)
 	b.has(orders)
 }
@@ -138,15 +138,15 @@ func TestChangedTableThatWaited(t *testing.T) {
 		before = a.get("SELECT @@gtid_binlog_pos")
 	}
 	must(t, a.Kill(a.ctx()))
-	_, err := b.Complete(b.ctx())
+	_, err := b.CatchUp(b.ctx())
 	must(t, err)
-	must(t, b.Open(b.ctx(), false))
+	must(t, b.Promote(b.ctx(), false))
 	must(t, a.Start(a.ctx(), database.Replica))
-	var extra *database.Extra
-	if err := a.Follow(a.ctx(), b.peer, true); !errors.As(err, &extra) {
+	var errant *database.Errant
+	if err := a.Follow(a.ctx(), b.peer, true); !errors.As(err, &errant) {
 		t.Errorf("it follows with a table of its own: %v", err)
 	}
-	if a.look().Writable {
+	if a.check().Writable {
 		t.Error("it is open")
 	}
 }

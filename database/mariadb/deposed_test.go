@@ -42,30 +42,30 @@ func TestTakeOverFromALivingPrimary(t *testing.T) {
 	orders.more(5)
 	ctx, cancel := context.WithTimeout(b.ctx(), time.Minute)
 	defer cancel()
-	_, err := b.Complete(ctx)
+	_, err := b.CatchUp(ctx)
 	must(t, err)
 	late := a.acknowledgesNothing()
 	b.has(orders)
 
 	must(t, b.Kill(b.ctx()))
-	must(t, b.Start(b.ctx(), database.Writer))
-	if s := b.look(); s.Connected || s.Applying {
+	must(t, b.Start(b.ctx(), database.Primary))
+	if s := b.check(); s.Connected || s.Applying {
 		t.Fatal("replication has started by itself")
 	}
 	b.do("START SLAVE")
-	b.await("it reconnects", func() bool { return b.look().Connected })
-	if b.look().Acknowledges {
+	b.await("it reconnects", func() bool { return b.check().Connected })
+	if b.check().Acknowledges {
 		t.Fatal("the restarted standby acknowledges the deposed primary")
 	}
-	_, err = b.Complete(b.ctx())
+	_, err = b.CatchUp(b.ctx())
 	must(t, err)
-	must(t, b.Open(b.ctx(), false))
+	must(t, b.Promote(b.ctx(), false))
 	must(t, b.Kill(b.ctx()))
-	must(t, b.Start(b.ctx(), database.Writer))
-	if s := b.look(); s.Source.IsValid() {
+	must(t, b.Start(b.ctx(), database.Primary))
+	if s := b.check(); s.Source.IsValid() {
 		t.Errorf("the new primary replicates from %s", s.Source)
 	}
-	must(t, a.Close(a.ctx(), false))
+	must(t, a.Demote(a.ctx(), false))
 	if late.stop(); late.count() > 0 {
 		t.Error("the deposed primary has acknowledged commits")
 	}
@@ -78,25 +78,25 @@ func TestThirdMemberLeavesALivingPrimary(t *testing.T) {
 	must(t, third.Start(third.ctx(), database.Replica))
 	must(t, third.Follow(third.ctx(), a.peer, true))
 	unreachable := dbstate.Peer{Node: "b", Address: netip.AddrPortFrom(b.peer.Address.Addr(), freePort(t))}
-	if third.Follow(third.ctx(), unreachable, true) == nil || !third.look().Connected {
+	if third.Follow(third.ctx(), unreachable, true) == nil || !third.check().Connected {
 		t.Fatal("a failure has stopped replication in a group with a fence")
 	}
 	third.Expect(dbstate.Expected{Unfenced: true, Members: []dbstate.Peer{a.peer, b.peer}})
-	if third.Follow(third.ctx(), unreachable, true) == nil || third.look().Acknowledges {
+	if third.Follow(third.ctx(), unreachable, true) == nil || third.check().Acknowledges {
 		t.Fatal("it still acknowledges its previous source")
 	}
 	must(t, third.Follow(third.ctx(), a.peer, false))
-	state, err := b.Complete(b.ctx())
+	state, err := b.CatchUp(b.ctx())
 	must(t, err)
-	must(t, b.Open(b.ctx(), false))
+	must(t, b.Promote(b.ctx(), false))
 	a.acknowledgesNothing()
 	third.await("it has an unacknowledged commit", func() bool { return third.get("SELECT COUNT(*) FROM shop.orders") != "0" })
 	a.hang()
-	extra, _ := errors.AsType[*database.Extra](third.Follow(third.ctx(), b.peer, true))
-	if extra == nil || !third.IsTail(*extra, state.Position) {
-		t.Fatalf("after %s: %v", state.Position, extra)
+	errant, _ := errors.AsType[*database.Errant](third.Follow(third.ctx(), b.peer, true))
+	if errant == nil || !third.IsTail(*errant, state.Position) {
+		t.Fatalf("after %s: %v", state.Position, errant)
 	}
-	if s := third.look(); s.Connected || s.Applying || s.Acknowledges || s.Source != a.peer.Address {
+	if s := third.check(); s.Connected || s.Applying || s.Acknowledges || s.Source != a.peer.Address {
 		t.Errorf("it was compared while it replicated: %+v", s)
 	}
 }
@@ -105,8 +105,8 @@ func TestThirdMemberLeavesALivingPrimary(t *testing.T) {
 func TestADeposedPrimaryLetsNobodyIn(t *testing.T) {
 	tier.Long(t)
 	a := newNode(t, "a", 1)
-	must(t, a.Start(a.ctx(), database.Writer))
-	must(t, a.Open(a.ctx(), false))
+	must(t, a.Start(a.ctx(), database.Primary))
+	must(t, a.Promote(a.ctx(), false))
 	a.do(fmt.Sprintf("CREATE USER %s@'127.0.0.3' WITH MAX_UPDATES_PER_HOUR %d ACCOUNT LOCK", mysqlbase.Account, mysqlbase.LeastTag))
 	for _, deposed := range []bool{true, false} {
 		a.Expect(dbstate.Expected{Deposed: deposed})

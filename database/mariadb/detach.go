@@ -36,7 +36,7 @@ func (in *installer) Detach(ctx context.Context, primary bool) ([]database.Step,
 		steps = append(steps, database.Step{Text: "turn semi-synchronous replication off: commits no longer wait for a replica", Do: off})
 	}
 	if opens {
-		steps = append(steps, database.OpenStep(in.server))
+		steps = append(steps, database.PromoteStep(in.server))
 	}
 	if resumes || opens || f.hasOwnStatements() { // those two steps may add some
 		steps = append(steps, database.Step{

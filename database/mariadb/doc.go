@@ -8,7 +8,7 @@
 //
 //   - A replica with GTIDs discards its relay log when its threads start after both were stopped,
 //     including transactions that it has acknowledged. So one thread keeps running until all are
-//     applied, and [dbstate.State.Life] changes with the relay log. The server starts with both
+//     applied, and [dbstate.State.RunID] changes with the relay log. The server starts with both
 //     threads stopped, and a promotion then applies that log without GTID mode (replay.go).
 //   - KILL ends a commit's wait for the replica, and the row stays, on this server only. KILL QUERY
 //     even reports success. So a server on which a client's commit waits is demoted by kill -9.

@@ -17,11 +17,11 @@ func TestTheAccountIsRestoredAfterAForeignDump(t *testing.T) {
 	const accounts = "SELECT COUNT(*) FROM mysql.user WHERE user = 'solevip_replica' AND repl_slave_priv = 'Y'"
 	for _, n := range []*node{a, b} {
 		n.await("it notices that the account is gone", func() bool {
-			return slices.ContainsFunc(n.look().Problems, func(p dbstate.Problem) bool {
-				return p.Code == problem.ReplicationAccount && p.Mendable
+			return slices.ContainsFunc(n.check().Problems, func(p dbstate.Problem) bool {
+				return p.Code == problem.ReplicationAccount && p.Fixable
 			})
 		})
-		must(t, n.Mend(n.ctx()))
+		must(t, n.Fix(n.ctx()))
 		if n.get(accounts) != "1" {
 			t.Fatalf("%s lacks the account", n.peer.Node)
 		}

@@ -43,7 +43,7 @@ func TestACopyHasThePrimarysLayoutAndThisServersKeyFile(t *testing.T) {
 		}
 		must(t, errors.Join(os.RemoveAll(data), os.Mkdir(data, 0o700)))
 		must(t, mariadbd.Initialize(data, layout[0], strings.ReplaceAll(layout[1], `\`, "")))
-		must(t, n.Start(n.ctx(), database.Writer))
+		must(t, n.Start(n.ctx(), database.Primary))
 		return n
 	}
 	ofA, keysOfA := encrypting(t)
@@ -133,7 +133,7 @@ func TestASkipShowsInAnEncryptedLog(t *testing.T) {
 	b.applies(a, 1)
 	b.expectNoGap()
 	b.do("STOP SLAVE SQL_THREAD")
-	b.look()
+	b.check()
 	for id := range 400 { // more events than one listing has
 		a.do(fmt.Sprintf("INSERT INTO shop.orders VALUES (%d, '')", id))
 	}
@@ -146,7 +146,7 @@ func TestASkipShowsInAnEncryptedLog(t *testing.T) {
 	a.do("DELETE FROM shop.orders WHERE id = 1", "DELETE FROM shop.orders WHERE id = 2")
 	b.do("SET GLOBAL sql_slave_skip_counter = 1", "START SLAVE SQL_THREAD")
 	b.applies(a, 3)
-	b.await("the skip is reported", func() bool { return strings.Contains(text(b.look()), "has skipped transactions") })
+	b.await("the skip is reported", func() bool { return strings.Contains(text(b.check()), "has skipped transactions") })
 }
 
 func TestEncryptedLogs(t *testing.T) {
@@ -168,7 +168,7 @@ func TestEncryptedLogs(t *testing.T) {
 	a.do("STOP SLAVE", "ANALYZE TABLE shop.orders")
 	must(t, a.Follow(a.ctx(), b.peer, true))
 	a.do("STOP SLAVE", "INSERT INTO shop.orders VALUES (1, 'secret')")
-	errant, is := errors.AsType[*database.Extra](a.Follow(a.ctx(), b.peer, true))
+	errant, is := errors.AsType[*database.Errant](a.Follow(a.ctx(), b.peer, true))
 	if !is || !strings.Contains(errant.Rows.Reveal(), "'secret'") || !strings.Contains(errant.Detail, "shop.orders; not saved") {
 		t.Errorf("got %+v", errant)
 	}

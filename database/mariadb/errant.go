@@ -41,7 +41,7 @@ type logged struct {
 // lacks. It saves them, with their row images, in a file beside the data, so that an operator can
 // decide.
 func (re *replication) describeErrant(ctx context.Context, c *session, which, theirs position) error {
-	out := &database.Extra{Positions: which.String()}
+	out := &database.Errant{Positions: which.String()}
 	parts, err := c.errantParts(ctx, theirs)
 	if err != nil {
 		out.Detail = "the errant transactions can't be shown: " + err.Error()
@@ -56,7 +56,7 @@ func (re *replication) describeErrant(ctx context.Context, c *session, which, th
 	if len(lines) > errantLines {
 		lines = append(lines[:errantLines], fmt.Sprintf("... and %d more", len(lines)-errantLines))
 	}
-	out.Rows, out.Detail = private.New(strings.Join(lines, "; ")), database.DescribeExtra(count, tables)
+	out.Rows, out.Detail = private.New(strings.Join(lines, "; ")), database.DescribeErrant(count, tables)
 	if partial {
 		out.Detail = "at least " + out.Detail
 	}

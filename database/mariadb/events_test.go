@@ -19,24 +19,24 @@ func TestScheduledEvents(t *testing.T) {
 	a.do("SET GLOBAL event_scheduler = ON", "GRANT EVENT ON shop.* TO app@localhost", "CREATE TABLE shop.ticks (server INT, who VARCHAR(80)) ENGINE = InnoDB",
 		"CREATE DEFINER = app@localhost EVENT shop.tick ON SCHEDULE EVERY 1 SECOND DO INSERT INTO shop.ticks VALUES (@@server_id, CURRENT_USER())",
 		"CREATE EVENT shop.`off` ON SCHEDULE EVERY 1 SECOND DISABLE DO INSERT INTO shop.ticks VALUES (-1, '')")
-	must(t, a.Pair(a.ctx(), b.peer))
+	must(t, a.EnableSync(a.ctx(), b.peer))
 	ticks := func(n *node, server string) bool {
 		return n.get("SELECT COUNT(*) FROM shop.ticks WHERE who = 'app@localhost' AND server = "+server) != "0"
 	}
 	a.await("the event runs, and is noted", func() bool {
-		a.look()
+		a.check()
 		return ticks(a, "1") && a.get("SELECT COUNT(*) FROM solevip.event") == "2"
 	})
-	must(t, a.Close(a.ctx(), false))
-	_, err := b.Complete(b.ctx())
+	must(t, a.Demote(a.ctx(), false))
+	_, err := b.CatchUp(b.ctx())
 	must(t, err)
-	must(t, b.Open(b.ctx(), false))
+	must(t, b.Promote(b.ctx(), false))
 	must(t, a.Follow(a.ctx(), b.peer, true))
 	b.await("the event runs on the new writer", func() bool { return ticks(b, "2") })
 
 	// The former writer, started by somebody who knows nothing of us, would write past read_only by
 	// an event of root's.
-	must(t, b.Pair(b.ctx(), a.peer))
+	must(t, b.EnableSync(b.ctx(), a.peer))
 	a.await("it knows that the event runs elsewhere", func() bool {
 		return a.get("SELECT status FROM information_schema.events WHERE event_name = 'tick'") == "SLAVESIDE_DISABLED"
 	})
@@ -47,11 +47,11 @@ func TestScheduledEvents(t *testing.T) {
 		t.Error("an event that was off runs")
 	}
 	must(t, b.Kill(b.ctx()))
-	must(t, b.Start(b.ctx(), database.Writer))
+	must(t, b.Start(b.ctx(), database.Primary))
 	if b.get("SELECT @@event_scheduler") != "OFF" {
 		t.Error("a server that starts runs events")
 	}
-	must(t, b.Open(b.ctx(), false))
+	must(t, b.Promote(b.ctx(), false))
 	if b.get("SELECT @@event_scheduler") != "ON" {
 		t.Error("no events run after a restart")
 	}
@@ -68,7 +68,7 @@ func TestADrainIsNotRecordedAsEventsOff(t *testing.T) {
 	if err := a.Upkeep(a.ctx(), dbstate.RecordEvents); err == nil || a.get("SELECT COUNT(*) FROM solevip.event") != "1" {
 		t.Errorf("events were recorded during a drain: %v", err)
 	}
-	must(t, a.Reopen(a.ctx()))
+	must(t, a.UndoDemote(a.ctx()))
 	must(t, a.Upkeep(a.ctx(), dbstate.RecordEvents))
 }
 
@@ -80,9 +80,9 @@ func TestEventsAreNotRecordedWhileNobodyAcknowledges(t *testing.T) {
 		return a.get("SELECT COUNT(*) FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%'") == "0"
 	})
 	a.upkeep.Stop()
-	must(t, a.Open(a.ctx(), true))
+	must(t, a.Promote(a.ctx(), true))
 	a.do("SET GLOBAL event_scheduler = ON")
-	if err := a.Upkeep(a.ctx(), dbstate.RecordEvents); !errors.Is(err, mysqlbase.ErrWouldWait) || a.look().Waiting > 0 {
+	if err := a.Upkeep(a.ctx(), dbstate.RecordEvents); !errors.Is(err, mysqlbase.ErrWouldWait) || a.check().Waiting > 0 {
 		t.Errorf("a commit may block the first base backup: %v", err)
 	}
 }
@@ -92,7 +92,7 @@ func TestAnAdoptedServerKeepsItsScheduler(t *testing.T) {
 	a, _ := newServers(t)
 	for _, scheduler := range []struct{ is, rows string }{{"ON", "1"}, {"OFF", "0"}} {
 		a.do("SET GLOBAL event_scheduler = " + scheduler.is)
-		must(t, a.Open(a.ctx(), false))
+		must(t, a.Promote(a.ctx(), false))
 		if is, rows := a.get("SELECT @@event_scheduler"), a.get("SELECT COUNT(*) FROM solevip.event"); is != scheduler.is || rows != scheduler.rows {
 			t.Errorf("the scheduler was %s, and is %s with %s rows recorded", scheduler.is, is, rows)
 		}
@@ -117,10 +117,10 @@ func TestEventsInOtherCharacterSets(t *testing.T) {
 	if must(t, a.Upkeep(a.ctx(), dbstate.RecordEvents)); a.get("SELECT @@gtid_binlog_pos") != recorded {
 		t.Error("the same events were recorded again")
 	}
-	must(t, a.Close(a.ctx(), false))
-	_, err := b.Complete(b.ctx())
+	must(t, a.Demote(a.ctx(), false))
+	_, err := b.CatchUp(b.ctx())
 	must(t, err)
-	must(t, b.Open(b.ctx(), false))
+	must(t, b.Promote(b.ctx(), false))
 	for _, e := range drivertest.ForeignEvents {
 		b.await(e.Name+" is enabled", func() bool { return b.get(e.Enabled(definer)) == "1" })
 	}
@@ -149,11 +149,11 @@ func TestAKilledSwitchoverLeavesTheSchedulerOn(t *testing.T) {
 	}
 	for name, leftBehind := range map[string]func(){
 		"writable":  func() { a.do("SET GLOBAL read_only = OFF") }, // as in the middle of the drain
-		"read-only": func() { must(t, a.Open(a.ctx(), true)) },
+		"read-only": func() { must(t, a.Promote(a.ctx(), true)) },
 	} {
 		a.do("SET GLOBAL event_scheduler = ON") // too recently to be recorded
 		must(t, a.Drain(a.ctx()))
-		a.reload(dbstate.Expected{Partner: b.peer, Members: []dbstate.Peer{b.peer}})
+		a.reload(dbstate.Expected{Standby: b.peer, Members: []dbstate.Peer{b.peer}})
 		leftBehind()
 		scheduler(a, "ON 1", "after a drain that left the server "+name)
 		a.do("SET GLOBAL event_scheduler = OFF")
@@ -164,10 +164,10 @@ func TestAKilledSwitchoverLeavesTheSchedulerOn(t *testing.T) {
 	a.do("SET GLOBAL event_scheduler = ON")
 	for _, move := range [][2]*node{{a, b}, {b, a}} {
 		from, to := move[0], move[1]
-		must(t, from.Close(from.ctx(), true))
-		_, err := to.Complete(to.ctx())
+		must(t, from.Demote(from.ctx(), true))
+		_, err := to.CatchUp(to.ctx())
 		must(t, err)
-		must(t, to.Open(to.ctx(), false))
+		must(t, to.Promote(to.ctx(), false))
 		must(t, from.Follow(from.ctx(), to.peer, true))
 		scheduler(to, "OFF 0", "on the next primary")
 	}

@@ -121,7 +121,7 @@ func (b lockout) problem() dbstate.Problem {
 		undo = "drop the blocking account that solevip created (the replica's own account stays)"
 	}
 	return dbstate.Problem{
-		Code:   problem.Stranger,
+		Code:   problem.ForeignReplica,
 		Text:   "the replica " + b.login.String() + " is locked out by solevip, because it acknowledged commits, which only the synchronous standby may do",
 		Remedy: "to let it back in, turn rpl_semi_sync_slave_enabled off on that replica, and " + undo + " on the primary: SET sql_log_bin = 0; " + b.unlockStatement(),
 		Warns:  true,
@@ -177,7 +177,7 @@ func (rs *replicaSet) addressOf(ctx context.Context, suspects []reader) netip.Ad
 func (re *replication) keepOut(ctx context.Context, c *session, f facts, one reader, members []acknowledger, unplaced bool) (was bool, err error) {
 	var lockouts []lockout
 	e, from := re.host.Expected(), mysqlbase.Resolve(ctx, one.host)
-	isThird := func(m dbstate.Peer) bool { return m != e.Partner && slices.Contains(from, m.Address.Addr().Unmap()) }
+	isThird := func(m dbstate.Peer) bool { return m != e.Standby && slices.Contains(from, m.Address.Addr().Unmap()) }
 	if len(e.MayAcknowledge) > 0 && one.user == memberAccount && slices.ContainsFunc(e.Members, isThird) {
 		_, err = re.host.ShutOut(ctx, c.Session, re.replicas.hostOf) // that lock ends with the member's report
 	} else if shared := re.replicas.isShared(one.login, members, unplaced); c.mayLockOut(f, one) && (!shared || len(members) > 0) {

@@ -25,10 +25,10 @@ func (n *node) reload(e dbstate.Expected) {
 }
 
 // copyFrom has a server replicate as somebody would by hand.
-func (n *node) copyFrom(writer *node, user, acknowledges string) {
+func (n *node) copyFrom(primary *node, user, acknowledges string) {
 	n.do("STOP SLAVE", "SET GLOBAL rpl_semi_sync_slave_enabled = "+acknowledges,
-		"CHANGE MASTER TO MASTER_HOST = '127.0.0.1', MASTER_PORT = "+writer.get("SELECT @@port")+", MASTER_USER = '"+user+
-			"', MASTER_PASSWORD = '"+writer.get("SELECT password FROM solevip.account")+"', MASTER_USE_GTID = slave_pos, MASTER_CONNECT_RETRY = 1", "START SLAVE")
+		"CHANGE MASTER TO MASTER_HOST = '127.0.0.1', MASTER_PORT = "+primary.get("SELECT @@port")+", MASTER_USER = '"+user+
+			"', MASTER_PASSWORD = '"+primary.get("SELECT password FROM solevip.account")+"', MASTER_USE_GTID = slave_pos, MASTER_CONNECT_RETRY = 1", "START SLAVE")
 }
 
 func (n *node) readers() []reader {
@@ -44,9 +44,9 @@ func (n *node) awaitReaders(count int) (readers []reader) {
 	return readers
 }
 
-// TestOnlyThePartnerAnswers: other replicas neither stand in for the partner nor drive it away. All of
-// them are on its machine, which the writer knows by name.
-func TestOnlyThePartnerAnswers(t *testing.T) {
+// TestOnlyTheStandbyAnswers: other replicas neither stand in for the standby nor drive it away. All of
+// them are on its machine, which the primary knows by name.
+func TestOnlyTheStandbyAnswers(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	a, b, c := newNode(t, "a", 1, "--skip-name-resolve=OFF"), newNode(t, "b", 2), newNode(t, "c", 3)
@@ -54,25 +54,25 @@ func TestOnlyThePartnerAnswers(t *testing.T) {
 		must(t, n.Start(n.ctx(), database.Replica))
 	}
 	a.do("DELETE FROM mysql.global_priv WHERE user = ''", "FLUSH PRIVILEGES")
-	expected := dbstate.Expected{Partner: b.peer, Members: []dbstate.Peer{b.peer}}
+	expected := dbstate.Expected{Standby: b.peer, Members: []dbstate.Peer{b.peer}}
 	a.Expect(expected)
-	must(t, a.Open(a.ctx(), false))
+	must(t, a.Promote(a.ctx(), false))
 	must(t, b.Follow(b.ctx(), a.peer, true))
-	must(t, a.Pair(a.ctx(), b.peer))
-	partner := a.awaitReaders(1)[0]
-	if hosts := a.get("SELECT GROUP_CONCAT(host) FROM mysql.user WHERE user = '" + partner.user + "'"); hosts != "127.0.0.1" || partner.host != "localhost" {
-		t.Errorf("the partner is %v; a copy of it could log in from %s", partner, hosts)
+	must(t, a.EnableSync(a.ctx(), b.peer))
+	standby := a.awaitReaders(1)[0]
+	if hosts := a.get("SELECT GROUP_CONCAT(host) FROM mysql.user WHERE user = '" + standby.user + "'"); hosts != "127.0.0.1" || standby.host != "localhost" {
+		t.Errorf("the partner is %v; a copy of it could log in from %s", standby, hosts)
 	}
 	stays := func(what string, done func(dbstate.State) bool) {
 		t.Helper()
 		a.await(what, func() bool {
-			state := a.look()
+			state := a.check()
 			if len(state.Answering) > 1 || !state.Waits || slices.ContainsFunc(state.Problems, func(p dbstate.Problem) bool { return p.Breaks }) {
 				t.Fatalf("%s: %+v", what, state)
 			}
 			return done(state) && state.Unsure == "" && slices.Equal(state.Answering, []netip.Addr{b.peer.Address.Addr()})
 		})
-		if !slices.Contains(a.readers(), partner) {
+		if !slices.Contains(a.readers(), standby) {
 			t.Fatalf("%s: the partner lost its connection", what)
 		}
 	}
@@ -87,7 +87,7 @@ func TestOnlyThePartnerAnswers(t *testing.T) {
 	stays("a replica that acknowledges", lockedOut)
 	a.reload(expected)
 	stays("after a reload", lockedOut)
-	c.await("it is refused", func() bool { return strings.Contains(text(c.look()), "I/O thread failed") })
+	c.await("it is refused", func() bool { return strings.Contains(text(c.check()), "I/O thread failed") })
 	c.copyFrom(a, "solevip_replica", "OFF")
 	_, remedy, _ := strings.Cut(a.problem("is locked out").Remedy, " on the primary: ")
 	admin := a.client("root")
@@ -97,32 +97,32 @@ func TestOnlyThePartnerAnswers(t *testing.T) {
 	}
 	a.awaitReaders(2)
 
-	c.copyFrom(a, partner.user, "ON")
-	stays("a replica with the partner's account", func(state dbstate.State) bool { return strings.Contains(text(state), partner.user) })
-	a.beat(1)
+	c.copyFrom(a, standby.user, "ON")
+	stays("a replica with the partner's account", func(state dbstate.State) bool { return strings.Contains(text(state), standby.user) })
+	a.heartbeat(1)
 
 	t.Log("the partner needs that account again; then the stranger can't be kept out, and is named")
 	b.do("STOP SLAVE IO_THREAD")
 	a.await("the stranger is listed", func() bool {
-		state := a.look()
+		state := a.check()
 		return slices.Equal(state.Answering, []netip.Addr{netip.IPv4Unspecified()}) && state.Unsure != ""
 	})
 	c.do("STOP SLAVE")
 	must(t, b.Follow(b.ctx(), a.peer, true))
-	a.await("the partner is back", func() bool { state := a.look(); return state.Unsure == "" && len(state.Answering) == 1 })
+	a.await("the partner is back", func() bool { state := a.check(); return state.Unsure == "" && len(state.Answering) == 1 })
 }
 
 func TestOnlyUpkeepEvictsAForeignReplica(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t)
-	a.Expect(dbstate.Expected{Partner: b.peer, Members: []dbstate.Peer{b.peer}})
+	a.Expect(dbstate.Expected{Standby: b.peer, Members: []dbstate.Peer{b.peer}})
 	c := newNode(t, "c", 3)
 	must(t, c.Start(c.ctx(), database.Replica))
 	a.do("GRANT REPLICATION SLAVE ON *.* TO other@'%' IDENTIFIED BY '" + a.get("SELECT password FROM solevip.account") + "'")
 	c.copyFrom(a, "other", "ON")
 	readers := a.awaitReaders(2)
 	acks := func() (seen *dbstate.Acks) {
-		a.await("a check reads the replicas", func() bool { seen = a.Server.Look(a.ctx()).Acks; return seen != nil })
+		a.await("a check reads the replicas", func() bool { seen = a.Server.Check(a.ctx()).Acks; return seen != nil })
 		return seen
 	}
 	a.await("it acknowledges", func() bool { return acks().Foreign != "" })
@@ -156,7 +156,7 @@ func TestOnlyUpkeepEvictsAForeignReplica(t *testing.T) {
 		t.Errorf("after the eviction: %+v", seen)
 	}
 	must(t, a.Upkeep(a.ctx(), dbstate.Confirm))
-	a.beat(1)
+	a.heartbeat(1)
 	must(t, a.Upkeep(a.ctx(), dbstate.RecordEvents))
 	if a.probe.data.index() != a.get("SELECT @@log_bin_index") {
 		t.Error("the log's location is not recorded")

@@ -20,7 +20,7 @@ func TestAServerThatIsSlowToExit(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t)
 	p := a.hang()
-	if s := a.Look(a.ctx()); !strings.Contains(text(s), "is not responding") {
+	if s := a.Check(a.ctx()); !strings.Contains(text(s), "is not responding") {
 		t.Errorf("while it hangs: %+v", s)
 	}
 	must(t, p.Signal(syscall.SIGCONT))
@@ -37,10 +37,10 @@ func TestAServerThatIsSlowToExit(t *testing.T) {
 		}
 	}
 	must(t, p.Kill(a.ctx()))
-	if s := a.Look(a.ctx()); !s.Exiting || s.Process != dbstate.ProcessRuns {
+	if s := a.Check(a.ctx()); !s.Exiting || s.Process != dbstate.ProcessRuns {
 		t.Errorf("with %d threads left: %+v", len(held), s)
 	}
-	if _, err := b.Complete(b.ctx()); err != nil {
+	if _, err := b.CatchUp(b.ctx()); err != nil {
 		t.Error(err)
 	}
 	for _, id := range held {
@@ -48,7 +48,7 @@ func TestAServerThatIsSlowToExit(t *testing.T) {
 		unix.PtraceDetach(id)
 	}
 	a.await("its socket closes", a.host.Gone)
-	if s := a.Look(a.ctx()); s.Exiting || s.Process != dbstate.ProcessGone || !strings.Contains(text(s), "is not running") {
+	if s := a.Check(a.ctx()); s.Exiting || s.Process != dbstate.ProcessGone || !strings.Contains(text(s), "is not running") {
 		t.Errorf("in the end: %+v", s)
 	}
 }

@@ -32,8 +32,8 @@ func TestVariablesByName(t *testing.T) {
 			t.Errorf("-listed +by name:\n%s", diff)
 		}
 	}
-	must(t, a.Close(a.ctx(), true)) // so that nothing writes between two readings
-	_, err := b.Complete(b.ctx())
+	must(t, a.Demote(a.ctx(), true)) // so that nothing writes between two readings
+	_, err := b.CatchUp(b.ctx())
 	must(t, err)
 	compare(a)
 	compare(b)

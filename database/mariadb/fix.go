@@ -8,8 +8,8 @@ import (
 	"github.com/solevip/solevip/database/internal/relaysync"
 )
 
-// Mend stops both threads of a replica only for a new login, or other TLS settings.
-func (re *replication) Mend(ctx context.Context) error {
+// Fix stops both threads of a replica only for a new login, or other TLS settings.
+func (re *replication) Fix(ctx context.Context) error {
 	return re.db.withFacts(ctx, func(c *session, f facts) (err error) {
 		if f.replica.refused() { // also during a maintenance, so nothing else is changed
 			return c.startApplier(ctx, "START SLAVE SQL_THREAD")
@@ -25,7 +25,7 @@ func (re *replication) Mend(ctx context.Context) error {
 		err = errors.Join(err, c.setRowFormat(ctx, f), c.fixWriteBlock(ctx, f))
 		err = errors.Join(err, re.optionFile.certificate(re.host, f).fix(ctx, c, f))
 		return errors.Join(err, re.fixApplier(ctx, c, f), re.fixAccount(ctx, c, f),
-			re.optionFile.relaySync.Mend(ctx, func() error { return re.fixRelaySync(ctx, c, f) }))
+			re.optionFile.relaySync.Fix(ctx, func() error { return re.fixRelaySync(ctx, c, f) }))
 	})
 }
 
@@ -72,7 +72,7 @@ func (re *replication) fixRelaySync(ctx context.Context, c *session, f facts) er
 // fixAccount gives a replica a new login only while it has no lag, because the change discards its
 // relay log and starts a new incarnation.
 func (re *replication) fixAccount(ctx context.Context, c *session, f facts) error {
-	outdated, err := re.host.MendAccount(ctx, c.Session)
+	outdated, err := re.host.FixAccount(ctx, c.Session)
 	if !outdated {
 		return errors.Join(err, re.fixTLS(ctx, c, f))
 	}

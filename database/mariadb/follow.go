@@ -63,7 +63,7 @@ func (re *replication) followInPlace(ctx context.Context, primary dbstate.Peer, 
 // connect by itself. One that acknowledges to the primary stays, because commits may be waiting for
 // it.
 func (c *session) stopIfErrant(ctx context.Context, primary dbstate.Peer, standby bool, refusal error) error {
-	if _, errant := errors.AsType[*database.Extra](refusal); !errant {
+	if _, errant := errors.AsType[*database.Errant](refusal); !errant {
 		return refusal
 	}
 	f, err := c.facts(ctx)
@@ -87,7 +87,7 @@ func (re *replication) followAsIs(ctx context.Context, c *session, primary dbsta
 		return err
 	}
 	if f.set["read_only"] == "OFF" || f.set["event_scheduler"] == "ON" {
-		if err := re.role.Close(ctx, false); err != nil {
+		if err := re.role.Demote(ctx, false); err != nil {
 			return err
 		}
 	}
@@ -253,7 +253,7 @@ func (re *replication) resume(ctx context.Context, c *session, f facts, primary 
 	brief, cancel := mysqlbase.Soon(ctx, stateTime)
 	defer cancel()
 	uncompared := re.db.withSession(brief, func(c *session) error { return re.compareRunning(brief, c, primary) })
-	if _, errant := errors.AsType[*database.Extra](uncompared); errant {
+	if _, errant := errors.AsType[*database.Errant](uncompared); errant {
 		return uncompared
 	}
 	if err := c.Exec(ctx, "START SLAVE IO_THREAD"); err != nil {
@@ -314,7 +314,7 @@ func (c *session) setAcknowledging(ctx context.Context, f facts, on bool) error 
 	return c.Do(ctx, "SET GLOBAL rpl_semi_sync_slave_kill_conn_timeout = 1", "STOP SLAVE IO_THREAD", "SET GLOBAL rpl_semi_sync_slave_enabled = "+mysqlbase.OnOff(on))
 }
 
-// compare fails with an [*database.Extra] if this server has errant transactions. It returns where
+// compare fails with an [*database.Errant] if this server has errant transactions. It returns where
 // the log ends. If all errant transactions are harmless, that leaves them out, and passes is true.
 func (re *replication) compare(ctx context.Context, c, there *session) (from position, passes bool, err error) {
 	own, err := c.Row(ctx, "SELECT @@global.gtid_binlog_state AS state, @@global.gtid_binlog_pos AS last, @@global.gtid_slave_pos AS applied")
@@ -402,7 +402,7 @@ func (c *session) receives(ctx context.Context, fileSuffices bool) error {
 	before, began := "", time.Now()
 	return mysqlbase.Until(ctx, func() (bool, error) {
 		r, err1 := c.replica(ctx)
-		beats, err2 := c.Row(ctx, "SELECT variable_value AS n FROM information_schema.global_status WHERE variable_name = 'Slave_received_heartbeats'")
+		heartbeats, err2 := c.Row(ctx, "SELECT variable_value AS n FROM information_schema.global_status WHERE variable_name = 'Slave_received_heartbeats'")
 		if err := cmp.Or(err1, err2); err != nil {
 			return true, err
 		}
@@ -421,7 +421,7 @@ func (c *session) receives(ctx context.Context, fileSuffices bool) error {
 		if r["slave_io_running"] != "Yes" {
 			return !r.receives() && text != "" || mysqlbase.StaysLocked(r["last_io_errno"], began), fmt.Errorf("the replica isn't connected to the primary: %s", text)
 		}
-		now := beats["n"] + " " + r["gtid_io_pos"]
+		now := heartbeats["n"] + " " + r["gtid_io_pos"]
 		before = cmp.Or(before, now)
 		return now != before || fileSuffices && r["master_log_file"] != "", nil
 	})

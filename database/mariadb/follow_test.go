@@ -13,35 +13,35 @@ import (
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
-// TestExtraTransactions: a former writer with a write of its own isn't joined, and the write is
+// TestErrantTransactions: a former primary with a write of its own isn't joined, and the write is
 // shown.
-func TestExtraTransactions(t *testing.T) {
+func TestErrantTransactions(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t, "--binlog-format=ROW")
 	orders := a.shop(1)
 	orders.more(5)
-	must(t, a.Close(a.ctx(), false))
-	_, err := b.Complete(b.ctx())
+	must(t, a.Demote(a.ctx(), false))
+	_, err := b.CatchUp(b.ctx())
 	must(t, err)
-	must(t, b.Open(b.ctx(), false))
+	must(t, b.Promote(b.ctx(), false))
 	b.do("INSERT INTO shop.orders VALUES (1000001, 'new writer')")
-	must(t, a.Unpair(a.ctx()))
+	must(t, a.DisableSync(a.ctx()))
 	a.do("INSERT INTO shop.orders VALUES (1000000, 'administrator')")
 	for range 2 {
 		err = a.Follow(a.ctx(), b.peer, true)
-		var extra *database.Extra
-		if !errors.As(err, &extra) || !strings.Contains(extra.Rows.Reveal(), "VALUES (1000000, 'administrator')") || strings.Contains(extra.Rows.Reveal(), "shop.orders VALUES (?") {
+		var errant *database.Errant
+		if !errors.As(err, &errant) || !strings.Contains(errant.Rows.Reveal(), "VALUES (1000000, 'administrator')") || strings.Contains(errant.Rows.Reveal(), "shop.orders VALUES (?") {
 			t.Fatalf("%v", err)
 		}
-		if strings.Contains(fmt.Sprintf("%v %+v", err, *extra), "administrator") || !strings.Contains(extra.Detail, "1 transaction, with changes in shop.orders;") {
+		if strings.Contains(fmt.Sprintf("%v %+v", err, *errant), "administrator") || !strings.Contains(errant.Detail, "1 transaction, with changes in shop.orders;") {
 			t.Errorf("everybody reads: %v", err)
 		}
-		_, file, _ := strings.Cut(extra.Detail, "saved in full in ")
+		_, file, _ := strings.Cut(errant.Detail, "saved in full in ")
 		if all, err := os.ReadFile(file); !strings.Contains(string(all), "@2='administrator'") || strings.Contains(string(all), "@2='a'") {
 			t.Errorf("%v: %s", err, all)
 		}
 	}
-	if a.look().Source.IsValid() || a.get("SELECT COUNT(*) FROM shop.orders WHERE id = 1000000") != "1" {
+	if a.check().Source.IsValid() || a.get("SELECT COUNT(*) FROM shop.orders WHERE id = 1000000") != "1" {
 		t.Error("it was changed")
 	}
 }
@@ -67,7 +67,7 @@ func TestLogsThatAreGone(t *testing.T) {
 	}
 	must(t, a.copyTo(b, 0))
 	must(t, b.Follow(b.ctx(), a.peer, true))
-	must(t, a.Pair(a.ctx(), b.peer))
+	must(t, a.EnableSync(a.ctx(), b.peer))
 }
 
 // TestOneOfTwoReplicas: with a further replica, the one that acknowledges is still told apart.
@@ -78,17 +78,17 @@ func TestOneOfTwoReplicas(t *testing.T) {
 	must(t, c.Start(c.ctx(), database.Replica))
 	must(t, c.Follow(c.ctx(), a.peer, false))
 	a.o.Port = b.o.Port // in earnest all have the same, at other addresses
-	a.await("it is found", func() bool { return len(a.look().Answering) == 1 })
-	must(t, a.Pair(a.ctx(), b.peer))
+	a.await("it is found", func() bool { return len(a.check().Answering) == 1 })
+	must(t, a.EnableSync(a.ctx(), b.peer))
 
 	must(t, c.Follow(c.ctx(), a.peer, true))
-	a.await("two acknowledge", func() bool { return len(a.look().Answering) == 2 })
-	if found := text(a.look()); !strings.Contains(found, "2 semi-sync replicas acknowledge commits") {
+	a.await("two acknowledge", func() bool { return len(a.check().Answering) == 2 })
+	if found := text(a.check()); !strings.Contains(found, "2 semi-sync replicas acknowledge commits") {
 		t.Errorf("problems: %s", found)
 	}
 	ctx, cancel := context.WithTimeout(a.ctx(), time.Second)
 	defer cancel()
-	if err := a.Pair(ctx, b.peer); err == nil {
+	if err := a.EnableSync(ctx, b.peer); err == nil {
 		t.Error("paired, though nobody knows who has the last write")
 	}
 }

@@ -12,29 +12,29 @@ import (
 // handOver closes the writer, and opens its replica.
 func (n *node) handOver(to *node) {
 	n.t.Helper()
-	must(n.t, n.Close(n.ctx(), false))
-	_, err := to.Complete(to.ctx())
+	must(n.t, n.Demote(n.ctx(), false))
+	_, err := to.CatchUp(to.ctx())
 	must(n.t, err)
-	must(n.t, to.Open(to.ctx(), false))
+	must(n.t, to.Promote(to.ctx(), false))
 }
 
-// applies waits until a new heartbeat of the writer is applied.
-func (n *node) applies(writer *node, number uint64) {
+// applies waits until a new heartbeat of the primary is applied.
+func (n *node) applies(primary *node, number uint64) {
 	n.t.Helper()
-	at := writer.beat(number)
+	at := primary.heartbeat(number)
 	n.await("the heartbeat is applied", func() bool { return n.get("SELECT @@gtid_slave_pos") == at })
 }
 
 func (n *node) expectNoGap() {
 	n.t.Helper()
-	n.await("its log was searched", func() bool { return n.look().Unsure == "" })
-	if s := n.look(); slices.ContainsFunc(s.Problems, func(p dbstate.Problem) bool { return p.Gap }) {
+	n.await("its log was searched", func() bool { return n.check().Unsure == "" })
+	if s := n.check(); slices.ContainsFunc(s.Problems, func(p dbstate.Problem) bool { return p.Gap }) {
 		n.t.Error(text(s))
 	}
 }
 
 // A look has several statements, and Follow may come between them.
-func TestAFormerWritersOwnTurnIsNoSkip(t *testing.T) {
+func TestAFormerPrimarysOwnTurnIsNoSkip(t *testing.T) {
 	tier.Lab(t)
 	a, b := newServers(t)
 	b.applies(a, 1)
@@ -54,7 +54,7 @@ func TestAFormerWritersOwnTurnIsNoSkip(t *testing.T) {
 	b.expectNoGap()
 }
 
-func TestAnotherWritersTurnIsNoSkip(t *testing.T) {
+func TestAnotherPrimarysTurnIsNoSkip(t *testing.T) {
 	tier.Lab(t)
 	a, b := newServers(t)
 	c := newNode(t, "c", 3)

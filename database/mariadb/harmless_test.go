@@ -38,21 +38,21 @@ func TestWhichEventsAreHarmless(t *testing.T) {
 func TestHarmlessTransactions(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t, "--binlog-format=ROW")
-	stopsAt := func(n, writer *node, beat uint64, statements ...string) dbstate.Problem {
+	stopsAt := func(n, primary *node, heartbeat uint64, statements ...string) dbstate.Problem {
 		t.Helper()
 		n.do(statements...)
-		writer.beat(beat)
-		n.await("the applier stops", func() bool { return !n.look().Applying })
+		primary.heartbeat(heartbeat)
+		n.await("the applier stops", func() bool { return !n.check().Applying })
 		return n.problem("SQL thread failed")
 	}
-	life := b.look().Life
-	if p := stopsAt(b, a, 1, "ANALYZE TABLE shop.orders", "FLUSH BINARY LOGS", "OPTIMIZE TABLE shop.orders", "FLUSH PRIVILEGES"); !p.Breaks || !p.Mendable {
+	runID := b.check().RunID
+	if p := stopsAt(b, a, 1, "ANALYZE TABLE shop.orders", "FLUSH BINARY LOGS", "OPTIMIZE TABLE shop.orders", "FLUSH PRIVILEGES"); !p.Breaks || !p.Fixable {
 		t.Errorf("after ANALYZE TABLE: %+v", p)
 	}
-	b.await("it is mended", func() bool { must(t, b.Mend(b.ctx())); return b.look().Applying })
+	b.await("it is mended", func() bool { must(t, b.Fix(b.ctx())); return b.check().Applying })
 	b.awaitHeartbeat(1)
 	b.awaitSound()
-	if b.look().Life != life {
+	if b.check().RunID != runID {
 		t.Error("the relay log is gone")
 	}
 
@@ -62,42 +62,42 @@ func TestHarmlessTransactions(t *testing.T) {
 
 	t.Log("a take-over mends it, too; the writer is closed while its heartbeat waits")
 	for range 5 { // or the numbers of b's own transactions would still be ahead
-		a.beat(1)
+		a.heartbeat(1)
 	}
 	b.await("all is applied", func() bool { return b.get("SELECT @@gtid_slave_pos") == a.get("SELECT @@gtid_binlog_pos") })
 	stopsAt(b, a, 2, "ANALYZE TABLE shop.orders")
-	_, err := b.Complete(b.ctx())
+	_, err := b.CatchUp(b.ctx())
 	must(t, err)
 	ctx, giveUp := context.WithCancel(a.ctx())
 	go a.CommitHeartbeat(ctx, dbstate.Heartbeat{Data: "shop", Number: 3})
-	a.await("the heartbeat waits", func() bool { return a.look().Waiting == 1 })
+	a.await("the heartbeat waits", func() bool { return a.check().Waiting == 1 })
 	giveUp()
 	running := a.host.Find()
-	must(t, a.Close(a.ctx(), false))
+	must(t, a.Demote(a.ctx(), false))
 	if !running.Runs() {
 		t.Fatal("the server was killed")
 	}
-	must(t, b.Open(b.ctx(), false))
+	must(t, b.Promote(b.ctx(), false))
 	b.do("INSERT INTO shop.orders VALUES (1, 'b')")
 	must(t, a.Follow(a.ctx(), b.peer, true))
-	must(t, b.Pair(b.ctx(), a.peer))
-	a.await("it applies", func() bool { must(t, a.Mend(a.ctx())); return a.get("SELECT who FROM shop.orders") == "b" })
-	b.beat(4)
+	must(t, b.EnableSync(b.ctx(), a.peer))
+	a.await("it applies", func() bool { must(t, a.Fix(a.ctx())); return a.get("SELECT who FROM shop.orders") == "b" })
+	b.heartbeat(4)
 	a.awaitHeartbeat(4)
 	a.awaitSound()
 
 	stopsAt(a, b, 5, "ANALYZE TABLE shop.orders", "UPDATE shop.orders SET who = 'a'", "FLUSH PRIVILEGES")
-	if err := a.Mend(a.ctx()); !errors.Is(err, errHarmful) || a.problem("SQL thread failed").Mendable {
+	if err := a.Fix(a.ctx()); !errors.Is(err, errHarmful) || a.problem("SQL thread failed").Fixable {
 		t.Errorf("mended after a write on the replica: %v", err)
 	}
 
 	t.Log("a client's commit behind the heartbeat is never acknowledged")
 	a.do("STOP SLAVE IO_THREAD")
 	go b.CommitHeartbeat(b.ctx(), dbstate.Heartbeat{Data: "shop", Number: 6})
-	b.await("the heartbeat waits", func() bool { return b.look().Waiting == 1 })
+	b.await("the heartbeat waits", func() bool { return b.check().Waiting == 1 })
 	orders := b.shop(1)
-	b.await("an order waits", func() bool { return b.look().Waiting == 2 })
-	must(t, b.Close(b.ctx(), false))
+	b.await("an order waits", func() bool { return b.check().Waiting == 2 })
+	must(t, b.Demote(b.ctx(), false))
 	if orders.stop(); orders.count() > 0 {
 		t.Error("the order was acknowledged")
 	}

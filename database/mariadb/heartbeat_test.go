@@ -9,8 +9,8 @@ import (
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
-// beat commits a heartbeat, and returns its position.
-func (n *node) beat(number uint64) string {
+// heartbeat commits a heartbeat, and returns its position.
+func (n *node) heartbeat(number uint64) string {
 	n.t.Helper()
 	at, err := n.CommitHeartbeat(n.ctx(), dbstate.Heartbeat{Data: "shop", Number: number})
 	must(n.t, err)
@@ -35,8 +35,8 @@ func TestHeartbeat(t *testing.T) {
 	}
 	for i, format := range []string{"STATEMENT", "MIXED", "ROW"} {
 		a.do("SET GLOBAL binlog_format = " + format)
-		a.beat(uint64(i + 1))
-		at := a.beat(uint64(i + 1)) // a number may be repeated
+		a.heartbeat(uint64(i + 1))
+		at := a.heartbeat(uint64(i + 1)) // a number may be repeated
 		b.awaitHeartbeat(uint64(i + 1))
 		c, err := a.host.Heartbeats(a.ctx())
 		must(t, err)
@@ -51,10 +51,10 @@ func TestHeartbeat(t *testing.T) {
 	if has, err := b.HasReceived(b.ctx(), "0-1-1000"); has || err != nil {
 		t.Errorf("a position that nobody wrote: %v, %v", has, err)
 	}
-	if _, err := b.CommitHeartbeat(b.ctx(), dbstate.Heartbeat{Number: 9}); !errors.Is(err, mysqlbase.ErrClosed) {
+	if _, err := b.CommitHeartbeat(b.ctx(), dbstate.Heartbeat{Number: 9}); !errors.Is(err, mysqlbase.ErrReadOnly) {
 		t.Errorf("a heartbeat on a closed server: %v", err)
 	}
-	if one, other := a.look().Copy, b.look().Copy; one == "" || one == other {
+	if one, other := a.check().Copy, b.check().Copy; one == "" || one == other {
 		t.Errorf("the copies are called %q and %q", one, other)
 	}
 }

@@ -296,8 +296,8 @@ ExecStartPre=+/bin/sh -c 'mkdir -p %[2]s && { mv -f %[5]s %[1]s 2>/dev/null || e
 
 func (in *installer) Cautions(ctx context.Context, p database.Plan) ([]dbstate.Problem, error) {
 	tables, err := in.host.MemoryTables(ctx, p)
-	if unfit := in.host.Rebuilder.FitsCopy(ctx); unfit != nil {
-		tables = append(tables, dbstate.Problem{Code: problem.CannotCopy, Text: "this server can't be rebuilt, which may be necessary after a crash: " + unfit.Error()})
+	if ineligible := in.host.Rebuilder.FitsCopy(ctx); ineligible != nil {
+		tables = append(tables, dbstate.Problem{Code: problem.CannotCopy, Text: "this server can't be rebuilt, which may be necessary after a crash: " + ineligible.Error()})
 	}
 	return slices.Concat(setup.Missing(programs()), in.unitCautions(ctx), tables, in.host.AccountCautions(ctx, p)), err
 }

@@ -46,7 +46,7 @@ func TestSetup(t *testing.T) {
 	t.Parallel()
 	a, b := newPlain(t, "a", ""), newPlain(t, "b", "log_bin = /"+"DIR/data/own-bin\nexpire_logs_days = 10")
 	for i, n := range []*node{a, b} {
-		must(t, n.Start(n.ctx(), database.Writer))
+		must(t, n.Start(n.ctx(), database.Primary))
 		n.do("SET GLOBAL read_only = OFF", "SET sql_log_bin = 0", "DROP DATABASE solevip", "DROP USER solevip_replica@'%'")
 		if n == b { // or its old data would be kept, and named
 			n.do("DROP DATABASE shop")
@@ -64,22 +64,22 @@ func TestSetup(t *testing.T) {
 		if again, err := n.Setup(n.ctx(), plan); err != nil || len(again) > 0 {
 			t.Errorf("after all is done there is %v, %v", again, err)
 		}
-		state := n.look()
+		state := n.check()
 		if len(state.Problems) > 0 || !state.Writable {
 			t.Errorf("%s: %+v", n.name, state)
 		}
 		must(t, n.Kill(n.ctx()))
 		must(t, tool.Control(n.ctx(), n.o.Control, "start"))
-		n.await("it starts by itself", func() bool { return n.look().Up })
-		if n.look().Writable {
+		n.await("it starts by itself", func() bool { return n.check().Up })
+		if n.check().Writable {
 			t.Errorf("%s is open after a start", n.name)
 		}
 	}
-	must(t, a.Open(a.ctx(), false))
+	must(t, a.Promote(a.ctx(), false))
 	must(t, a.copyTo(b, 0))
 	must(t, b.Follow(b.ctx(), a.peer, true))
-	must(t, a.Pair(a.ctx(), b.peer))
-	if problems := text(b.look()) + text(a.look()); problems != "" {
+	must(t, a.EnableSync(a.ctx(), b.peer))
+	if problems := text(b.check()) + text(a.check()); problems != "" {
 		t.Error(problems)
 	}
 	if id := b.get("SELECT @@server_id"); id != "11" {

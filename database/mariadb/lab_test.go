@@ -48,13 +48,13 @@ type node struct {
 	upkeep *drivertest.Upkeep
 }
 
-// Look and the next methods add the keeper's tracker and upkeep to the driver's methods.
-func (n *node) Look(ctx context.Context) dbstate.State {
-	return n.upkeep.Look(ctx, n.Server, n.probe.replicas.members()...)
+// Check and the next methods add the keeper's tracker and upkeep to the driver's methods.
+func (n *node) Check(ctx context.Context) dbstate.State {
+	return n.upkeep.Check(ctx, n.Server, n.probe.replicas.members()...)
 }
 
-func (n *node) Pair(ctx context.Context, standby dbstate.Peer) error {
-	return n.upkeep.Pair(func() error { return n.Server.Pair(ctx, standby) })
+func (n *node) EnableSync(ctx context.Context, standby dbstate.Peer) error {
+	return n.upkeep.EnableSync(func() error { return n.Server.EnableSync(ctx, standby) })
 }
 
 func (n *node) Stop() {
@@ -99,7 +99,7 @@ var template = sync.OnceValues(func() (string, error) {
 	defer s.Stop()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	if err := s.Start(ctx, database.Writer); err != nil {
+	if err := s.Start(ctx, database.Primary); err != nil {
 		return dir, err
 	}
 	c, err := s.probe.db.session(ctx)
@@ -271,8 +271,8 @@ func newServers(t *testing.T, options ...string) (a, b *node) {
 	a, b = newNode(t, "a", 1, options...), newNode(t, "b", 2, options...)
 	started := make(chan error, 1)
 	go func() { started <- b.Start(b.ctx(), database.Replica) }()
-	must(t, errors.Join(a.Start(a.ctx(), database.Writer), <-started))
-	must(t, a.Open(a.ctx(), false))
+	must(t, errors.Join(a.Start(a.ctx(), database.Primary), <-started))
+	must(t, a.Promote(a.ctx(), false))
 	must(t, b.Follow(b.ctx(), a.peer, true))
 	return a, b
 }
@@ -281,7 +281,7 @@ func newServers(t *testing.T, options ...string) (a, b *node) {
 func newPair(t *testing.T, options ...string) (a, b *node) {
 	t.Helper()
 	a, b = newServers(t, options...)
-	must(t, a.Pair(a.ctx(), b.peer))
+	must(t, a.EnableSync(a.ctx(), b.peer))
 	return a, b
 }
 
@@ -307,11 +307,11 @@ func (n *node) get(query string) string {
 	return out.String
 }
 
-// look is the state, as soon as the server has the time to say all of it.
-func (n *node) look() (state dbstate.State) {
+// check is the state, as soon as the server has the time to say all of it.
+func (n *node) check() (state dbstate.State) {
 	n.t.Helper()
 	n.await("it says how it stands", func() bool {
-		state = n.Look(n.ctx())
+		state = n.Check(n.ctx())
 		return state.Up && !strings.Contains(text(state), "no response within")
 	})
 	return state

@@ -13,7 +13,7 @@ func TestRunningReplicaIsNotErrant(t *testing.T) {
 	defer a.shop(4).stop()
 	for range 20 {
 		b.do("STOP SLAVE", "CHANGE MASTER TO MASTER_USE_GTID = current_pos", "START SLAVE")
-		b.await("it replicates", func() bool { return b.look().Connected })
+		b.await("it replicates", func() bool { return b.check().Connected })
 		must(t, b.Follow(b.ctx(), a.peer, true))
 	}
 }

@@ -14,20 +14,20 @@ const relayLogs = "*relay-bin.0*"
 func (n *node) losePower(orders *customers, fate unsynced.Fate, file string) {
 	n.t.Helper()
 	n.t.Logf("%s: %s", file, fate.Name)
-	life := n.look().Life
+	runID := n.check().RunID
 	n.do("STOP SLAVE SQL_THREAD")
 	orders.more(10)
 	must(n.t, n.Kill(n.ctx()))
 	must(n.t, fate.Befall(n.dir+"/data/"+file))
 	must(n.t, n.Start(n.ctx(), database.Replica))
-	if n.look().Life == life {
+	if n.check().RunID == runID {
 		n.t.Error("the life outlasts the relay log")
 	}
 }
 
 // A replica doesn't sync its files with each event. After a power cut it is not counted on, and
 // fetches what it lacks once more.
-func TestPartnerWithTornFilesFollows(t *testing.T) {
+func TestStandbyWithTornFilesFollows(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t)
 	orders := a.shop(2)
@@ -35,17 +35,17 @@ func TestPartnerWithTornFilesFollows(t *testing.T) {
 		for _, fate := range unsynced.Fates {
 			b.losePower(orders, fate, file)
 			must(t, b.Follow(b.ctx(), a.peer, true))
-			must(t, a.Pair(a.ctx(), b.peer))
+			must(t, a.EnableSync(a.ctx(), b.peer))
 		}
 	}
 	orders.stop()
-	_, err := b.Complete(b.ctx())
+	_, err := b.CatchUp(b.ctx())
 	must(t, err)
 	b.has(orders)
 }
 
-// The writer is gone for good as well, and a person accepts the loss.
-func TestPartnerWithTornFilesOpens(t *testing.T) {
+// The primary is gone for good as well, and a person accepts the loss.
+func TestStandbyWithTornFilesOpens(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	for _, fate := range unsynced.Fates {
@@ -53,9 +53,9 @@ func TestPartnerWithTornFilesOpens(t *testing.T) {
 			a, b := newPair(t)
 			b.losePower(a.shop(2), fate, relayLogs)
 			must(t, a.Kill(a.ctx()))
-			_, err := b.Complete(b.ctx())
+			_, err := b.CatchUp(b.ctx())
 			must(t, err)
-			must(t, b.Open(b.ctx(), false))
+			must(t, b.Promote(b.ctx(), false))
 			b.shop(1).more(1)
 		})
 	}
@@ -67,13 +67,13 @@ func TestLifeEndsAlthoughTheProcessLooksTheSame(t *testing.T) {
 	for _, option := range []string{"--skip-slave-start=0", "--skip-slave-start=1"} {
 		t.Run(option, func(t *testing.T) {
 			a, b := newPair(t, option)
-			life, former := b.look().Life, b.host.Find()
+			runID, former := b.check().RunID, b.host.Find()
 			must(t, a.Kill(a.ctx()))
 			must(t, b.Kill(b.ctx()))
 			must(t, b.Start(b.ctx(), database.Replica))
 			f, err := b.probe.db.readFacts(b.ctx())
 			must(t, err)
-			if f.process = former; b.probe.incarnation(f) == life {
+			if f.process = former; b.probe.incarnation(f) == runID {
 				t.Error("the life outlasts the reboot")
 			}
 		})

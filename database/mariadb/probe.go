@@ -173,7 +173,7 @@ func (pr *probe) state(f facts) dbstate.State {
 	out := dbstate.State{
 		Up:       true,
 		Writable: f.set["read_only"] == "OFF",
-		Life:     pr.incarnation(f),
+		RunID:    pr.incarnation(f),
 		Started:  fmt.Sprint(f.process),
 		Copy:     pr.data.copyID(),
 		Position: f.position().String(),
@@ -270,8 +270,8 @@ func (pr *probe) HasReceived(ctx context.Context, at string) (bool, error) {
 	return received.reaches(want), err
 }
 
-// Look implements [database.Probe].
-func (pr *probe) Look(ctx context.Context) dbstate.State {
+// Check implements [database.Probe].
+func (pr *probe) Check(ctx context.Context) dbstate.State {
 	return pr.host.Observe(func() dbstate.State { return pr.observe(ctx) })
 }
 

@@ -22,18 +22,18 @@ import (
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
-// beating commits heartbeats, as the keeper does, until the function that it returns is called.
-func (n *node) beating() (stop func()) {
+// sendingHeartbeats commits heartbeats, as the keeper does, until the function that it returns is called.
+func (n *node) sendingHeartbeats() (stop func()) {
 	ctx, cancel := context.WithCancel(n.ctx())
-	var beats sync.WaitGroup
-	beats.Go(func() {
+	var heartbeats sync.WaitGroup
+	heartbeats.Go(func() {
 		for number := uint64(1); ctx.Err() == nil; number++ {
 			if _, err := n.LastHeartbeat(ctx); err == nil {
 				n.CommitHeartbeat(ctx, dbstate.Heartbeat{Data: "shop", Number: number})
 			}
 		}
 	})
-	stop = func() { cancel(); beats.Wait() }
+	stop = func() { cancel(); heartbeats.Wait() }
 	n.t.Cleanup(stop)
 	return stop
 }
@@ -42,17 +42,17 @@ func (n *node) beating() (stop func()) {
 func (n *node) awaitStall(on dbstate.Obstacle, detail string) (s dbstate.State) {
 	n.t.Helper()
 	n.await("the heartbeat waits for "+detail, func() bool {
-		s = n.Look(n.ctx())
+		s = n.Check(n.ctx())
 		return s.Stall.On == on && strings.Contains(s.Stall.Detail, detail)
 	})
 	return s
 }
 
-func TestALookSaysWhatTheHeartbeatWaitsFor(t *testing.T) {
+func TestACheckSaysWhatTheHeartbeatWaitsFor(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t, "--performance-schema", "--performance-schema-instrument=wait/lock/metadata/sql/mdl=ON")
-	a.beat(1)
-	a.beating()
+	a.heartbeat(1)
+	a.sendingHeartbeats()
 	for _, lock := range []string{"FLUSH TABLES WITH READ LOCK", "BACKUP STAGE START; BACKUP STAGE BLOCK_COMMIT",
 		"LOCK TABLES solevip.heartbeat WRITE", "BEGIN; SELECT 1 FROM solevip.heartbeat FOR UPDATE"} {
 		holder, id := a.client("root"), ""
@@ -62,15 +62,15 @@ func TestALookSaysWhatTheHeartbeatWaitsFor(t *testing.T) {
 			must(t, err)
 		}
 		held := a.awaitStall(dbstate.OnLock, "session "+id).Commits
-		if now := a.look().Commits; now != held || held == "" {
+		if now := a.check().Commits; now != held || held == "" {
 			t.Errorf("%s: the commits went from %q to %q", lock, held, now)
 		}
 		holder.Close()
-		a.await("commits end again", func() bool { return a.look().Commits != held })
+		a.await("commits end again", func() bool { return a.check().Commits != held })
 	}
 	must(t, b.Kill(b.ctx()))
-	a.awaitStall(dbstate.OnPartner, "")
-	if s := b.Look(b.ctx()); s.Process != dbstate.ProcessGone {
+	a.awaitStall(dbstate.OnStandby, "")
+	if s := b.Check(b.ctx()); s.Process != dbstate.ProcessGone {
 		t.Errorf("a killed server: %+v", s)
 	}
 }
@@ -90,7 +90,7 @@ func (n *node) fillConnections() {
 func (n *node) awaitProblem(code problem.Code) (s dbstate.State) {
 	n.t.Helper()
 	n.await(string(code), func() bool {
-		s = n.Look(n.ctx())
+		s = n.Check(n.ctx())
 		return slices.ContainsFunc(s.Problems, func(p dbstate.Problem) bool { return p.Code == code && p.Warns })
 	})
 	return s
@@ -99,7 +99,7 @@ func (n *node) awaitProblem(code problem.Code) (s dbstate.State) {
 func TestAFullServerIsUpAndIsDriven(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t, "--max-connections=15")
-	a.look()
+	a.check()
 	a.fillConnections()
 	if s := a.awaitProblem(problem.ConnectionsFull); !s.Up {
 		t.Fatalf("a full server: %+v", s)
@@ -134,10 +134,10 @@ func TestAFullServerIsUpAndIsDriven(t *testing.T) {
 	a.fillConnections()
 	c.Close()
 	must(t, b.Kill(b.ctx()))
-	a.beating()
-	waiting := a.awaitStall(dbstate.OnPartner, "").Commits
-	must(t, a.Unpair(a.ctx()))
-	a.await("commits end", func() bool { return a.look().Commits != waiting })
+	a.sendingHeartbeats()
+	waiting := a.awaitStall(dbstate.OnStandby, "").Commits
+	must(t, a.DisableSync(a.ctx()))
+	a.await("commits end", func() bool { return a.check().Commits != waiting })
 	a.await("the limit is put back", func() bool { return a.get("SELECT @@max_connections") == "15" })
 }
 
@@ -146,10 +146,10 @@ func TestARefusedLoginIsReportedOnlyWhileItLasts(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a", 1)
-	must(t, a.Start(a.ctx(), database.Writer))
-	must(t, a.Open(a.ctx(), false))
+	must(t, a.Start(a.ctx(), database.Primary))
+	must(t, a.Promote(a.ctx(), false))
 	a.await("the connections are made", func() bool {
-		a.look()
+		a.check()
 		return a.get(fmt.Sprint("SELECT COUNT(*) >= ", mysqlbase.Kept, " FROM information_schema.processlist WHERE user = SUBSTRING_INDEX(USER(), '@', 1)")) == "1"
 	})
 	a.do("ALTER USER CURRENT_USER() WITH MAX_USER_CONNECTIONS 1")
@@ -167,7 +167,7 @@ func TestARefusedLoginIsReportedOnlyWhileItLasts(t *testing.T) {
 	a.awaitProblem(problem.LoginsRefused)
 	a.do("ALTER USER CURRENT_USER() WITH MAX_USER_CONNECTIONS 0")
 	a.await("the warning ends", func() bool {
-		return !slices.ContainsFunc(a.look().Problems, func(p dbstate.Problem) bool { return p.Code == problem.LoginsRefused })
+		return !slices.ContainsFunc(a.check().Problems, func(p dbstate.Problem) bool { return p.Code == problem.LoginsRefused })
 	})
 }
 
@@ -176,10 +176,10 @@ func TestAFullServerGivesACopy(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a", 1, "--max-connections=15")
-	must(t, a.Start(a.ctx(), database.Writer))
-	must(t, a.Open(a.ctx(), false))
+	must(t, a.Start(a.ctx(), database.Primary))
+	must(t, a.Promote(a.ctx(), false))
 	a.do("CREATE USER greedy@localhost")
-	a.look()
+	a.check()
 	pool := a.client("greedy")
 	pool.SetMaxOpenConns(0)
 	ctx, stop := context.WithCancel(a.ctx())
@@ -213,19 +213,19 @@ func TestFullServersMakeRoomForEachOther(t *testing.T) {
 		var err error
 		n.Server, err = New(o)
 		must(t, err)
-		must(t, n.Start(n.ctx(), database.Writer))
+		must(t, n.Start(n.ctx(), database.Primary))
 	}
-	must(t, a.Open(a.ctx(), false))
+	must(t, a.Promote(a.ctx(), false))
 	a.fillConnections()
 	b.fillConnections()
 	must(t, b.Follow(b.ctx(), a.peer, true))
-	must(t, a.Pair(a.ctx(), b.peer))
+	must(t, a.EnableSync(a.ctx(), b.peer))
 	for _, n := range []*node{a, b} {
 		n.await("the limit is put back", func() bool { return n.get("SELECT @@max_connections") == "15" })
 	}
 }
 
-func TestASlowLoginAtThePartnerServesTheNextAttempt(t *testing.T) {
+func TestASlowLoginAtTheStandbyServesTheNextAttempt(t *testing.T) {
 	tier.Lab(t)
 	a, b := newServers(t)
 	b.do("SET GLOBAL init_connect = 'DO SLEEP(2)'")
@@ -241,10 +241,10 @@ func TestASlowLoginAtThePartnerServesTheNextAttempt(t *testing.T) {
 		}
 		return err == nil
 	})
-	must(t, a.Pair(a.ctx(), b.peer))
+	must(t, a.EnableSync(a.ctx(), b.peer))
 }
 
-func TestAWriterWithAFullDiskSaysSoAndCloses(t *testing.T) {
+func TestAPrimaryWithAFullDiskSaysSoAndCloses(t *testing.T) {
 	tier.Lab(t)
 	disk := t.TempDir()
 	if err := syscall.Mount("tmpfs", disk, "tmpfs", 0, "size=4m"); err != nil {
@@ -253,13 +253,13 @@ func TestAWriterWithAFullDiskSaysSoAndCloses(t *testing.T) {
 	t.Cleanup(func() { syscall.Unmount(disk, syscall.MNT_DETACH) })
 	t.Parallel()
 	a := newNode(t, "a", 1, "--log-bin="+disk+"/binlog", "--tmpdir="+disk)
-	must(t, a.Start(a.ctx(), database.Writer))
-	must(t, a.Open(a.ctx(), false))
-	a.look()
+	must(t, a.Start(a.ctx(), database.Primary))
+	must(t, a.Promote(a.ctx(), false))
+	a.check()
 	if err := os.WriteFile(disk+"/full", make([]byte, 5<<20), 0o600); err == nil {
 		t.Fatal("the disk isn't full")
 	}
-	stop := a.beating()
+	stop := a.sendingHeartbeats()
 	var last dbstate.State
 	a.await("commits stand", func() bool {
 		was := last.Commits
@@ -268,19 +268,19 @@ func TestAWriterWithAFullDiskSaysSoAndCloses(t *testing.T) {
 		return last.Commits == was
 	})
 	for range 2 * mysqlbase.Kept { // no look leaves a connection behind
-		if s := a.look(); s.Unsure != "" || s.Stall.On != dbstate.OnStorage {
+		if s := a.check(); s.Unsure != "" || s.Stall.On != dbstate.OnStorage {
 			t.Fatalf("on a full disk: %+v", s)
 		}
 	}
 	stop()
 	brief, cancel := context.WithTimeout(a.ctx(), 4*time.Second)
 	defer cancel()
-	if err := a.Close(brief, false); err != nil && !tier.Exhaustive() {
+	if err := a.Demote(brief, false); err != nil && !tier.Exhaustive() {
 		a.await("the killed server has ended", a.host.Gone) // that takes longer on a busy machine
 	} else {
 		must(t, err)
 	}
-	if s := a.Look(a.ctx()); s.Writable {
+	if s := a.Check(a.ctx()); s.Writable {
 		t.Fatalf("it is open: %+v", s)
 	}
 }

@@ -67,7 +67,7 @@ func (r rule) problem(f facts) dbstate.Problem {
 	if r.file {
 		remedy = fmt.Sprintf("set %s = %s in the server's option file, and restart the server", r.name, r.want)
 	}
-	p := dbstate.Problem{Code: problem.UnsafeSetting, Text: fmt.Sprintf("%s is %s: %s", r.name, got, r.why), Remedy: remedy, Mendable: r.fixable}
+	p := dbstate.Problem{Code: problem.UnsafeSetting, Text: fmt.Sprintf("%s is %s: %s", r.name, got, r.why), Remedy: remedy, Fixable: r.fixable}
 	p.Breaks = r.weight == breaks || r.weight == breaksReplica && f.replica != nil
 	p.Warns = !p.Breaks
 	return p
@@ -138,7 +138,7 @@ func (pr *probe) replicaProblems(f facts) []dbstate.Problem {
 	}
 	out := mysqlbase.ReplicaProblems(r, "SLAVE")
 	if r["last_sql_error"] != "" { // that problem comes first
-		out[0].Mendable = pr.sqlThread.mayStepOver(f)
+		out[0].Fixable = pr.sqlThread.mayStepOver(f)
 	}
 	add := func(is bool, p dbstate.Problem) {
 		if is {
@@ -166,10 +166,10 @@ func (pr *probe) replicaProblems(f facts) []dbstate.Problem {
 		Remedy: "on the delayed replica: STOP SLAVE; CHANGE MASTER TO MASTER_DELAY = 0; START SLAVE", Breaks: true})
 	add(r.limited() && !r.replays(), dbstate.Problem{
 		Code: problem.NotApplying,
-		Text: "the replica was started with UNTIL, so its SQL thread will stop at that position", Remedy: "STOP SLAVE; START SLAVE", Breaks: true, Mendable: r.receives()})
+		Text: "the replica was started with UNTIL, so its SQL thread will stop at that position", Remedy: "STOP SLAVE; START SLAVE", Breaks: true, Fixable: r.receives()})
 	add(r.paused(), dbstate.Problem{ // a promotion starts it
 		Code: problem.NotApplying,
-		Text: "the replication SQL thread was stopped", Remedy: "START SLAVE SQL_THREAD", Mendable: true})
+		Text: "the replication SQL thread was stopped", Remedy: "START SLAVE SQL_THREAD", Fixable: true})
 	add(!r.receives() && !r.applies() && r.left(f.set["gtid_slave_pos"]), dbstate.Problem{
 		Code: problem.NotApplying,
 		Text: "replication was stopped before the relay log was applied", Breaks: true,
@@ -177,7 +177,7 @@ func (pr *probe) replicaProblems(f facts) []dbstate.Problem {
 	add(f.waitsAsReplica(), dbstate.Problem{
 		Code:   problem.NotApplying,
 		Text:   problem.ApplierAwaitsAck,
-		Remedy: "SET GLOBAL rpl_semi_sync_master_enabled = OFF", Breaks: true, Mendable: true})
+		Remedy: "SET GLOBAL rpl_semi_sync_master_enabled = OFF", Breaks: true, Fixable: true})
 	for _, other := range f.others {
 		add(other.receives() || other.applies(), dbstate.Problem{
 			Code:   problem.OtherSource,

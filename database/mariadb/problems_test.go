@@ -12,12 +12,12 @@ import (
 func TestProblems(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t)
-	if found := text(a.look()) + text(b.look()); found != "" {
+	if found := text(a.check()) + text(b.check()); found != "" {
 		t.Fatalf("a sound pair has problems: %s", found)
 	}
 	for _, row := range []struct {
-		change, says, mend string
-		breaks             bool
+		change, says, fix string
+		breaks            bool
 	}{
 		{"SET GLOBAL rpl_semi_sync_master_timeout = 1000", "rpl_semi_sync_master_timeout is 1000 ms", "SET GLOBAL rpl_semi_sync_master_timeout = 31536000000", true},
 		{"SET GLOBAL rpl_semi_sync_master_wait_point = AFTER_COMMIT", "wait_point is AFTER_COMMIT", "SET GLOBAL rpl_semi_sync_master_wait_point = AFTER_SYNC", true},
@@ -35,12 +35,12 @@ func TestProblems(t *testing.T) {
 		a.do(row.change)
 		state := a.surveyed()
 		if len(state.Problems) != 1 || !strings.Contains(state.Problems[0].Text, row.says) || state.Problems[0].Breaks != row.breaks ||
-			!strings.Contains(state.Problems[0].Remedy, row.mend[:strings.LastIndex(row.mend, " ")]) && row.breaks {
+			!strings.Contains(state.Problems[0].Remedy, row.fix[:strings.LastIndex(row.fix, " ")]) && row.breaks {
 			t.Errorf("%s: %+v", row.change, state.Problems)
 		}
-		a.do(row.mend)
+		a.do(row.fix)
 		if left := text(a.surveyed()); left != "" {
-			t.Errorf("after %s: %s", row.mend, left)
+			t.Errorf("after %s: %s", row.fix, left)
 		}
 	}
 	a.do("CREATE EVENT shop.tick ON SCHEDULE EVERY 1 DAY DO SELECT 1", "ALTER EVENT shop.tick DISABLE ON SLAVE", "INSERT INTO solevip.event VALUES ('', ''), ('shop', 'tick')")
@@ -49,11 +49,11 @@ func TestProblems(t *testing.T) {
 		t.Errorf("an event that doesn't run: %s", found)
 	}
 	b.do("STOP SLAVE", "SET GLOBAL replicate_ignore_db = 'shop'", "START SLAVE")
-	if found := text(b.look()); !strings.Contains(found, "replicate_ignore_db is shop") {
+	if found := text(b.check()); !strings.Contains(found, "replicate_ignore_db is shop") {
 		t.Errorf("a replica that leaves something out: %s", found)
 	}
 	b.do("SET GLOBAL rpl_semi_sync_master_enabled = ON")
-	if found := text(b.look()); !strings.Contains(found, "as only a primary should") {
+	if found := text(b.check()); !strings.Contains(found, "as only a primary should") {
 		t.Errorf("a replica that waits: %s", found)
 	}
 }
@@ -62,9 +62,9 @@ func TestProblems(t *testing.T) {
 func (n *node) surveyed() dbstate.State {
 	n.probe.reads.Wait(n.ctx())
 	n.probe.schema.Expire()
-	n.look()
+	n.check()
 	n.probe.reads.Wait(n.ctx())
-	return n.look()
+	return n.check()
 }
 
 // TestNotForUs: servers that replicate in another way are refused before anything changes.

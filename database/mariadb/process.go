@@ -55,7 +55,7 @@ func (ps *process) Environment(role database.Role) string {
 
 func (ps *process) Start(ctx context.Context, role database.Role) error {
 	if p := ps.host.Find(); p == (local.Process{}) {
-		if err := ps.data.exchange().Mend(); err != nil {
+		if err := ps.data.exchange().Fix(); err != nil {
 			return fmt.Errorf("restore the old data directory after an interrupted rebuild: %w", err)
 		}
 		if err := ps.launchAs(ctx, role); err != nil {
@@ -125,12 +125,12 @@ func (ps *process) reachedServer() bool {
 // launchUntruncated starts the server with its whole log, whichever role the ledger gives its unit.
 func (ps *process) launchUntruncated(ctx context.Context) error {
 	if ps.o.Control == "" {
-		if err := os.WriteFile(keepFile(ps.o), []byte(ps.Environment(database.Writer)), 0o644); err != nil {
+		if err := os.WriteFile(keepFile(ps.o), []byte(ps.Environment(database.Primary)), 0o644); err != nil {
 			return err
 		}
 		defer os.Remove(keepFile(ps.o))
 	}
-	return ps.launch(ctx, database.Writer)
+	return ps.launch(ctx, database.Primary)
 }
 
 // keepFile is taken by the unit once instead of the ledger's answer.

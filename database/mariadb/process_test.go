@@ -23,7 +23,7 @@ func TestUnit(t *testing.T) {
 	n.o.Control, n.o.Unit, n.o.RoleFile = "", filepath.Base(n.dir)+".service", n.dir+"/run/role"
 	program(n.dir+"/solevip", `[ "$*" = "db role orders" ] && cat `+n.dir+"/ledger")
 	must(t, os.WriteFile(n.dir+"/drop-in", []byte(n.installer.dropIn(Plan{Group: "orders", Program: n.dir + "/solevip"})), 0o600))
-	for _, role := range []database.Role{database.Writer, database.Replica} {
+	for _, role := range []database.Role{database.Primary, database.Replica} {
 		if err := n.Start(n.ctx(), role); err == nil {
 			t.Fatal("it starts, though nobody says as what")
 		}
@@ -32,12 +32,12 @@ func TestUnit(t *testing.T) {
 		t.Helper()
 		arguments, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", n.host.Find().ID))
 		must(t, err)
-		if !strings.Contains(string(arguments), "--init-rpl-role="+role) || n.look().Writable {
+		if !strings.Contains(string(arguments), "--init-rpl-role="+role) || n.check().Writable {
 			t.Errorf("it starts with %q, and not as a closed %s", arguments, role)
 		}
 		must(t, n.host.Stop(n.ctx()))
 	}
-	for role, name := range map[database.Role]string{database.Writer: "MASTER", database.Replica: "SLAVE"} {
+	for role, name := range map[database.Role]string{database.Primary: "MASTER", database.Replica: "SLAVE"} {
 		must(t, os.WriteFile(n.dir+"/ledger", []byte(n.Environment(role)), 0o600))
 		must(t, n.Start(n.ctx(), role))
 		must(t, n.Start(n.ctx(), role)) // again
@@ -45,7 +45,7 @@ func TestUnit(t *testing.T) {
 	}
 	must(t, os.WriteFile(n.dir+"/ledger", []byte(n.Environment(database.Replica)), 0o600))
 	must(t, n.process.launchUntruncated(n.ctx()))
-	n.await("it answers", func() bool { return n.look().Up })
+	n.await("it answers", func() bool { return n.check().Up })
 	startsAs("MASTER")
 	must(t, n.Start(n.ctx(), database.Replica))
 	startsAs("SLAVE")
@@ -55,11 +55,11 @@ func TestAStartDoesNotWaitForAServerThatEnds(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	n := newNode(t, "a", 1)
-	must(t, n.Start(n.ctx(), database.Writer))
+	must(t, n.Start(n.ctx(), database.Primary))
 	ending := n.hang() // like a server in its shutdown, it answers nobody
 	ctx := n.ctx()
 	time.AfterFunc(time.Second, func() { _ = ending.Kill(ctx) })
-	if err := n.Start(ctx, database.Writer); ctx.Err() != nil {
+	if err := n.Start(ctx, database.Primary); ctx.Err() != nil {
 		t.Errorf("it waited until its time was up: %v", err)
 	}
 }
@@ -101,8 +101,8 @@ func TestAnotherServerAtTheSocketIsLeftAlone(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	a := newNode(t, "a", 1)
-	must(t, a.Start(a.ctx(), database.Writer))
-	must(t, a.Open(a.ctx(), false))
+	must(t, a.Start(a.ctx(), database.Primary))
+	must(t, a.Promote(a.ctx(), false))
 	o := *a.o
 	o.Data = a.dir
 	s, err := New(o)
@@ -111,10 +111,10 @@ func TestAnotherServerAtTheSocketIsLeftAlone(t *testing.T) {
 	if _, err := s.Setup(a.ctx(), database.Plan{Data: true}); err == nil || !strings.Contains(err.Error(), "database.data") {
 		t.Errorf("setup: %v", err)
 	}
-	if s.Close(a.ctx(), false) == nil || s.Kill(a.ctx()) == nil || s.Look(a.ctx()).Process == dbstate.ProcessGone {
+	if s.Demote(a.ctx(), false) == nil || s.Kill(a.ctx()) == nil || s.Check(a.ctx()).Process == dbstate.ProcessGone {
 		t.Error("the server counts as demoted or down")
 	}
-	if !a.look().Writable {
+	if !a.check().Writable {
 		t.Error("the other server was demoted")
 	}
 }

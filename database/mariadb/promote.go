@@ -27,7 +27,7 @@ func (ro *role) catchUp(ctx context.Context) (dbstate.State, error) {
 func (ro *role) catchUpAsIs(ctx context.Context) (state dbstate.State, err error) {
 	err = ro.db.withFacts(ctx, func(c *session, f facts) (err error) {
 		if f.writable() {
-			if err := ro.Close(ctx, false); err != nil {
+			if err := ro.Demote(ctx, false); err != nil {
 				return err
 			}
 		}
@@ -146,9 +146,9 @@ func (r replica) whyStopped() error {
 	return errors.New("the replication SQL thread was stopped")
 }
 
-// Open resets the replica's configuration before any write, because a restart would reconnect
+// Promote resets the replica's configuration before any write, because a restart would reconnect
 // to the previous primary, which may still run.
-func (ro *role) Open(ctx context.Context, wait bool) error {
+func (ro *role) Promote(ctx context.Context, wait bool) error {
 	return ro.db.withFacts(ctx, func(c *session, f facts) error {
 		if err := f.mayPromote(); err != nil {
 			return err

@@ -13,11 +13,11 @@ import (
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
-// TestLife: it lasts as long as the relay log.
-func TestLife(t *testing.T) {
+// TestRunID: it lasts as long as the relay log.
+func TestRunID(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t)
-	life := func() string { return b.look().Life }
+	runID := func() string { return b.check().RunID }
 	for _, row := range []struct {
 		name string
 		do   []string
@@ -32,9 +32,9 @@ func TestLife(t *testing.T) {
 		{"only the applier starts again", []string{"STOP SLAVE", "START SLAVE SQL_THREAD", "START SLAVE IO_THREAD"}, true},
 		{"one by one, until both are stopped", []string{"STOP SLAVE SQL_THREAD", "STOP SLAVE IO_THREAD", "START SLAVE IO_THREAD", "START SLAVE SQL_THREAD"}, true},
 	} {
-		before := life()
+		before := runID()
 		b.do(row.do...)
-		if after := life(); (after != before) != row.ends {
+		if after := runID(); (after != before) != row.ends {
 			t.Errorf("%s: %s becomes %s", row.name, before, after)
 		}
 		// MariaDB locks a replica out until semi-sync is turned off, if the replica disconnects
@@ -42,26 +42,26 @@ func TestLife(t *testing.T) {
 		// after alone_after. Here, an acknowledged commit shows that the thread has noticed.
 		a.do("INSERT INTO shop.orders VALUES (" + fmt.Sprint(lastOrder.Add(1)) + ", 'a')")
 	}
-	before := life()
+	before := runID()
 	must(t, b.Kill(b.ctx()))
 	must(t, b.Start(b.ctx(), database.Replica))
-	if life() == before {
+	if runID() == before {
 		t.Error("the life outlasts the server")
 	}
 
 	// Stopping both threads keeps the relay log, so a promotion applies it.
 	must(t, b.Follow(b.ctx(), a.peer, true))
-	before = life()
+	before = runID()
 	b.do("STOP SLAVE SQL_THREAD")
 	orders := a.shop(1)
 	orders.more(1)
 	must(t, a.Kill(a.ctx()))
 	b.do("STOP SLAVE IO_THREAD")
-	_, err := b.Complete(b.ctx())
+	_, err := b.CatchUp(b.ctx())
 	must(t, err)
 	b.has(orders)
 	b.do("CHANGE MASTER TO MASTER_USE_GTID = slave_pos", "START SLAVE SQL_THREAD")
-	if state, err := b.Complete(b.ctx()); err == nil && state.Life == before {
+	if state, err := b.CatchUp(b.ctx()); err == nil && state.RunID == before {
 		t.Error("the life outlasts the relay log")
 	}
 }
@@ -89,16 +89,16 @@ func TestApplierThatWorks(t *testing.T) {
 	must(t, a.Kill(a.ctx()))
 	ctx, cancel := context.WithTimeout(b.ctx(), time.Second)
 	defer cancel()
-	if _, err := b.Complete(ctx); err == nil {
+	if _, err := b.CatchUp(ctx); err == nil {
 		t.Fatal("complete, though a worker still waits for a lock")
 	} else {
 		t.Log(err)
 	}
-	if err := b.Open(b.ctx(), false); err == nil {
+	if err := b.Promote(b.ctx(), false); err == nil {
 		t.Fatal("opened, though a worker still waits for a lock")
 	}
 	b.do("SET STATEMENT sql_log_bin = 0 FOR XA ROLLBACK 'lock'")
-	_, err := b.Complete(b.ctx())
+	_, err := b.CatchUp(b.ctx())
 	must(t, err)
 	if n := b.get("SELECT COUNT(*) FROM shop.orders WHERE who <> 'both'"); n != "0" {
 		t.Errorf("%s orders lack the update", n)
@@ -112,18 +112,18 @@ func TestBrokenApplier(t *testing.T) {
 	b.do("SET sql_log_bin = 0", "INSERT INTO shop.orders VALUES (1000000, 'b')")
 	a.do("INSERT INTO shop.orders VALUES (1000000, 'a')", "INSERT INTO shop.orders VALUES (1000001, 'a')")
 	must(t, a.Kill(a.ctx()))
-	_, err := b.Complete(b.ctx())
+	_, err := b.CatchUp(b.ctx())
 	if err == nil || !strings.Contains(private.Of(err).Reveal(), "Duplicate entry '1000000'") {
 		t.Fatalf("complete with a broken applier: %v", err)
 	}
-	if public := fmt.Sprintf("%v %+v", err, b.look()); strings.Contains(public, "'1000000'") || strings.Count(public, "error 1062 (Duplicate entry) on table shop.orders") < 2 {
+	if public := fmt.Sprintf("%v %+v", err, b.check()); strings.Contains(public, "'1000000'") || strings.Count(public, "error 1062 (Duplicate entry) on table shop.orders") < 2 {
 		t.Errorf("everybody reads: %s", public)
 	}
 	if !strings.Contains(b.problem("Duplicate entry").Private.Reveal(), "'1000000'") {
 		t.Error("the state doesn't say so")
 	}
 	b.do("SET sql_log_bin = 0", "DELETE FROM shop.orders")
-	_, err = b.Complete(b.ctx())
+	_, err = b.CatchUp(b.ctx())
 	must(t, err)
 	if n := b.get("SELECT GROUP_CONCAT(id, who ORDER BY id) FROM shop.orders"); n != "1000000a,1000001a" {
 		t.Errorf("after it was mended there is %s", n)
@@ -139,29 +139,29 @@ func text(state dbstate.State) string {
 	return strings.Join(out, "\n")
 }
 
-// TestLookWhileReplicationStops: to stop the receiver takes a while when the source hangs.
+// TestCheckWhileReplicationStops: to stop the receiver takes a while when the source hangs.
 // Meanwhile the state is as it was.
-func TestLookWhileReplicationStops(t *testing.T) {
+func TestCheckWhileReplicationStops(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t)
-	before := b.look()
+	before := b.check()
 	a.hang()
 	done := make(chan error, 1)
 	go func() {
 		began := time.Now()
-		_, err := b.Complete(b.ctx())
+		_, err := b.CatchUp(b.ctx())
 		t.Logf("complete after %v", time.Since(began))
 		done <- err
 	}()
-	for looks := 0; ; looks++ {
-		state := b.Look(b.ctx())
-		if state.Up && (state.Life != before.Life || state.Source != before.Source) {
-			t.Errorf("look %d: %+v", looks, state)
+	for checks := 0; ; checks++ {
+		state := b.Check(b.ctx())
+		if state.Up && (state.RunID != before.RunID || state.Source != before.Source) {
+			t.Errorf("look %d: %+v", checks, state)
 		}
 		select {
 		case err := <-done:
 			must(t, err)
-			t.Logf("%d looks", looks)
+			t.Logf("%d looks", checks)
 			return
 		case <-time.After(pause):
 		}

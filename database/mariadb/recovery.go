@@ -75,9 +75,9 @@ type cuttable struct {
 	fork position
 	// tails are those after each of the last heartbeats, the longest first. A heartbeat locks its
 	// row until InnoDB commits it, and InnoDB syncs once a second. So older ones aren't cut.
-	tails   [4]logfile.Tail
-	bounded bool // a transaction before the longest tail is safe
-	beats   int
+	tails      [4]logfile.Tail
+	bounded    bool // a transaction before the longest tail is safe
+	heartbeats int
 }
 
 func (c *cuttable) add(log logfile.Log, t logfile.Transaction) {
@@ -90,8 +90,8 @@ func (c *cuttable) add(log logfile.Log, t logfile.Transaction) {
 	}
 	if t.Heartbeat && len(c.fork) == 0 {
 		c.tails = [len(c.tails)]logfile.Tail(append(c.tails[1:], logfile.Tail{}))
-		c.beats++
-		c.bounded = c.bounded || c.beats >= len(c.tails)
+		c.heartbeats++
+		c.bounded = c.bounded || c.heartbeats >= len(c.tails)
 	}
 }
 

@@ -26,7 +26,7 @@ func (n *node) startByHand() {
 	n.t.Helper()
 	must(n.t, n.Kill(n.ctx()))
 	must(n.t, tool.Control(n.ctx(), n.o.Control, "start", "--read-only=ON"))
-	n.await("it answers", func() bool { return n.Look(n.ctx()).Up })
+	n.await("it answers", func() bool { return n.Check(n.ctx()).Up })
 }
 
 // restartDaemon replaces the driver with one that remembers nothing.
@@ -59,7 +59,7 @@ func (n *node) storeSource(primary *node) {
 }
 
 func (n *node) lacksCommits() bool {
-	return slices.ContainsFunc(n.look().Problems, func(p dbstate.Problem) bool {
+	return slices.ContainsFunc(n.check().Problems, func(p dbstate.Problem) bool {
 		return p.Code == problem.CommitsMissing && p.Gap && p.Breaks && p.Verb == "rebuild"
 	})
 }
@@ -88,7 +88,7 @@ func TestAnInterruptedRefetchLosesNothing(t *testing.T) {
 		"the server is killed":         blocked(false, restart),
 		"a standby is started by hand": blocked(true, (*node).startByHand),
 		"the daemon is killed": blocked(false, func(a *node) {
-			if a.restartDaemon(); a.look().Source.IsValid() {
+			if a.restartDaemon(); a.check().Source.IsValid() {
 				a.t.Error("the keeper would not finish the fetch")
 			}
 		}),
@@ -110,7 +110,7 @@ func TestAnInterruptedRefetchLosesNothing(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			a, b := cutWriter(t)
+			a, b := cutPrimary(t)
 			b.do("INSERT INTO shop.orders VALUES (3, 'next')")
 			interrupt(a, b)
 			must(t, a.Follow(a.ctx(), b.peer, false))
@@ -121,13 +121,13 @@ func TestAnInterruptedRefetchLosesNothing(t *testing.T) {
 			}
 			a.do("FLUSH PRIVILEGES", "STOP SLAVE", "START SLAVE")
 			a.await("the logs are compared", func() bool {
-				a.look()
+				a.check()
 				a.probe.skips.mu.Lock()
 				defer a.probe.skips.mu.Unlock()
 				return a.probe.skips.done
 			})
 			if a.lacksCommits() {
-				t.Fatalf("a complete copy is reported: %s", text(a.look()))
+				t.Fatalf("a complete copy is reported: %s", text(a.check()))
 			}
 		})
 	}
@@ -135,13 +135,13 @@ func TestAnInterruptedRefetchLosesNothing(t *testing.T) {
 
 func TestAPromotionEndsARefetch(t *testing.T) {
 	tier.Long(t)
-	a, b := cutWriter(t)
+	a, b := cutPrimary(t)
 	unlock := a.lockOrders()
 	a.followUntilBlocked(b, false)
 	unlock()
-	_, err := a.Complete(a.ctx())
+	_, err := a.CatchUp(a.ctx())
 	must(t, err)
-	must(t, a.Open(a.ctx(), false))
+	must(t, a.Promote(a.ctx(), false))
 	if got, id := a.orders(), a.get("SELECT @@global.server_id"); got != "1,2" || id != "1" {
 		t.Fatalf("it has the orders %s, and the server_id %s", got, id)
 	}
@@ -154,7 +154,7 @@ func TestASkippedCommitIsALastingProblem(t *testing.T) {
 		"behind a harmless transaction": {"FLUSH BINARY LOGS", "FLUSH PRIVILEGES", "FLUSH BINARY LOGS"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			a, b := cutWriter(t)
+			a, b := cutPrimary(t)
 			b.do("INSERT INTO shop.orders VALUES (3, 'next')")
 			a.storeSource(b)
 			a.do("START SLAVE")
@@ -171,7 +171,7 @@ func TestASkippedCommitIsALastingProblem(t *testing.T) {
 			}
 			must(t, b.copyTo(a, 0))
 			must(t, a.Follow(a.ctx(), b.peer, true))
-			must(t, b.Pair(b.ctx(), a.peer))
+			must(t, b.EnableSync(b.ctx(), a.peer))
 			if a.lacksCommits() {
 				t.Fatal("the problem outlasts a rebuild")
 			}

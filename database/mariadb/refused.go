@@ -46,7 +46,7 @@ func (re *replication) explainRefusal(ctx context.Context, c *session, primary d
 	}
 	defer there.Close()
 	_, _, failed = re.compare(ctx, c, there)
-	if errant, is := errors.AsType[*database.Extra](failed); is {
+	if errant, is := errors.AsType[*database.Errant](failed); is {
 		return errant
 	}
 	switch {
@@ -55,7 +55,7 @@ func (re *replication) explainRefusal(ctx context.Context, c *session, primary d
 		return dbstate.LogMissing(refused.Error())
 	case refused.diverged(): // later transactions of the same server hide the errant ones from the comparison
 		if last, failed := c.gtids(ctx, "@@global.gtid_slave_pos"); failed == nil {
-			return &database.Extra{Positions: last.String(), Detail: "the primary's log doesn't have this replica's last transaction"}
+			return &database.Errant{Positions: last.String(), Detail: "the primary's log doesn't have this replica's last transaction"}
 		}
 	}
 	return err

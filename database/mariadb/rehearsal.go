@@ -2,7 +2,7 @@ package mariadb
 
 import "github.com/solevip/solevip/database/internal/mysqlbase"
 
-// newRehearsal lists what [role.catchUp] and [role.Open] use.
+// newRehearsal lists what [role.catchUp] and [role.Promote] use.
 func newRehearsal(host *mysqlbase.Host) *mysqlbase.Rehearsal {
 	return &mysqlbase.Rehearsal{
 		Host:       host,

@@ -16,29 +16,29 @@ func TestLostAnswers(t *testing.T) {
 	a, b := newServers(t)
 	to := a.link()
 	must(t, b.Follow(b.ctx(), to.peer, true))
-	must(t, a.Pair(a.ctx(), b.peer))
-	look := func() bool { a.look(); return true }
+	must(t, a.EnableSync(a.ctx(), b.peer))
+	check := func() bool { a.check(); return true }
 	all := a.shop(10)
 	for range 3 {
 		all.more(20)
 		to.answers.Lock()
 		a.await("commits wait, and the partner has them", func() bool {
-			return a.look().Waiting > 5 && a.get("SELECT @@gtid_binlog_pos") == b.get("SELECT @@gtid_slave_pos")
+			return a.check().Waiting > 5 && a.get("SELECT @@gtid_binlog_pos") == b.get("SELECT @@gtid_slave_pos")
 		})
 		to.cut()
 		to.answers.Unlock()
 		before := all.count()
-		a.await("orders are acknowledged again", func() bool { return look() && all.count() > before+20 })
+		a.await("orders are acknowledged again", func() bool { return check() && all.count() > before+20 })
 	}
 
 	to.answers.Lock()
-	a.await("commits wait", func() bool { return a.look().Waiting > 5 })
+	a.await("commits wait", func() bool { return a.check().Waiting > 5 })
 	to.cut()
 	to.answers.Unlock()
-	must(t, a.Pair(a.ctx(), b.peer))
+	must(t, a.EnableSync(a.ctx(), b.peer))
 	all.more(20)
 	must(t, a.Kill(a.ctx()))
-	_, err := b.Complete(b.ctx())
+	_, err := b.CatchUp(b.ctx())
 	must(t, err)
 	b.has(all)
 }
@@ -49,23 +49,23 @@ func TestWaitThatSomebodyEnds(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t)
 	b.do("STOP SLAVE IO_THREAD")
-	a.await("the partner is gone", func() bool { return len(a.look().Answering) == 0 })
+	a.await("the partner is gone", func() bool { return len(a.check().Answering) == 0 })
 	client, ended := a.client("app"), make(chan error, 1)
 	go func() { _, err := client.Exec("INSERT INTO shop.orders VALUES (1000000, 'a')"); ended <- err }()
-	a.await("the commit waits", func() bool { return a.look().Waiting == 1 })
-	if !a.look().Waits {
+	a.await("the commit waits", func() bool { return a.check().Waiting == 1 })
+	if !a.check().Waits {
 		t.Error("the wait counts as off, though nobody ended it")
 	}
 	a.do("KILL QUERY " + a.get("SELECT id FROM information_schema.processlist WHERE state LIKE '%semi-sync ACK%'"))
 	if err := <-ended; err != nil {
 		t.Fatalf("not acknowledged after all: %v", err)
 	}
-	if state := a.look(); !state.Waits || !strings.Contains(state.Unsure, "KILL QUERY") {
+	if state := a.check(); !state.Waits || !strings.Contains(state.Unsure, "KILL QUERY") {
 		t.Errorf("%+v", state)
 	}
 	must(t, b.Follow(b.ctx(), a.peer, true))
 	a.await("the partner has it", func() bool {
-		state := a.look()
+		state := a.check()
 		return state.Waits && state.Unsure == "" && len(state.Problems) == 0 && !slices.Contains(state.Due, dbstate.Confirm)
 	})
 }

@@ -250,5 +250,5 @@ func (re *replayer) restartWithoutPosition(ctx context.Context) error {
 	if err := re.host.Kill(ctx); err != nil {
 		return err
 	}
-	return re.process.Start(ctx, database.Writer)
+	return re.process.Start(ctx, database.Primary)
 }

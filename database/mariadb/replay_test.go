@@ -47,9 +47,9 @@ func (n *node) crashAndStart(role database.Role) {
 // promoteAndCount promotes a server, and returns its counter.
 func (n *node) promoteAndCount() string {
 	n.t.Helper()
-	_, err := n.Complete(n.ctx())
+	_, err := n.CatchUp(n.ctx())
 	must(n.t, err)
-	must(n.t, n.Open(n.ctx(), false))
+	must(n.t, n.Promote(n.ctx(), false))
 	return n.get("SELECT n FROM shop.counter")
 }
 
@@ -95,7 +95,7 @@ func TestReceivedCommitsSurviveRestarts(t *testing.T) {
 			}
 			a, b := newPair(t, options...)
 			pauseReplay(a, b)
-			life := b.look().Life
+			runID := b.check().RunID
 			a.count(20)
 			a.do("CREATE TABLE shop.notes (id INT) ENGINE = MyISAM", "INSERT INTO shop.notes VALUES (1)",
 				"XA START 'x'", "UPDATE shop.counter SET n = n + 1", "XA END 'x'", "XA PREPARE 'x'", "XA COMMIT 'x'")
@@ -107,12 +107,12 @@ func TestReceivedCommitsSurviveRestarts(t *testing.T) {
 			}
 			must(t, b.host.Stop(b.ctx()))
 			must(t, b.Start(b.ctx(), database.Replica))
-			b.crashAndStart(database.Writer) // db accept-loss has named it
+			b.crashAndStart(database.Primary) // db accept-loss has named it
 			b.listsAlike()
 			workers := b.get("SELECT @@slave_parallel_threads")
-			state, err := b.Complete(b.ctx())
+			state, err := b.CatchUp(b.ctx())
 			must(t, err)
-			if state.Life == life {
+			if state.RunID == runID {
 				t.Error("a restarted standby may take over unasked")
 			}
 			if n := b.promoteAndCount(); n != "21" || b.get("SELECT COUNT(*) FROM shop.notes") != "1" {
@@ -152,7 +152,7 @@ func TestInterruptedReplayAppliesEachCommitOnce(t *testing.T) {
 	} {
 		ctx, cancel := context.WithCancel(b.ctx())
 		done := make(chan error, 1)
-		go func() { _, err := b.Complete(ctx); done <- err }()
+		go func() { _, err := b.CatchUp(ctx); done <- err }()
 		b.await("the applier is blocked", func() bool {
 			return b.get("SELECT n FROM shop.counter") == fmt.Sprint(5*i+5)
 		})
@@ -161,7 +161,7 @@ func TestInterruptedReplayAppliesEachCommitOnce(t *testing.T) {
 			t.Fatal("the interrupted replay succeeds")
 		}
 		cancel()
-		must(t, b.Start(b.ctx(), database.Writer))
+		must(t, b.Start(b.ctx(), database.Primary))
 		b.do("SET sql_log_bin = 0", fmt.Sprintf("XA ROLLBACK '%d'", i), "SET sql_log_bin = 1")
 	}
 	if n := b.promoteAndCount(); n != "20" {
@@ -225,11 +225,11 @@ func TestRelayLogOutlastsPrimaryWithOlderData(t *testing.T) {
 	before := a.get("SELECT @@gtid_binlog_state")
 	a.count(5)
 	b.crashAndStart(database.Replica)
-	a.crashAndStart(database.Writer) // it forgets the standby's session, which would block the reset
+	a.crashAndStart(database.Primary) // it forgets the standby's session, which would block the reset
 	a.do("RESET MASTER", "SET GLOBAL gtid_binlog_state = '"+before+"'")
 	ctx, cancel := context.WithTimeout(b.ctx(), time.Minute)
 	defer cancel()
-	if err, errant := b.Follow(ctx, a.peer, true), new(database.Extra); !errors.As(err, &errant) {
+	if err, errant := b.Follow(ctx, a.peer, true), new(database.Errant); !errors.As(err, &errant) {
 		t.Errorf("following a primary that has lost commits: %v", err)
 	}
 	if n := b.promoteAndCount(); n != "5" {

@@ -55,8 +55,8 @@ func (rs *replicaSet) lockedOut(all bool) []lockout {
 }
 
 func (rs *replicaSet) expect(e dbstate.Expected) {
-	if rs.db.host.Expect(e); e.Partner != (dbstate.Peer{}) {
-		rs.setStandby(&e.Partner)
+	if rs.db.host.Expect(e); e.Standby != (dbstate.Peer{}) {
+		rs.setStandby(&e.Standby)
 	}
 }
 
@@ -80,14 +80,14 @@ func (rs *replicaSet) hostOf(member dbstate.Peer) string {
 // intrudes reports whether the ledger names another standby, and this member can be shut out.
 func (rs *replicaSet) intrudes(a acknowledger) bool {
 	e := rs.db.host.Expected()
-	return len(e.MayAcknowledge) > 0 && e.Partner.Node != "" && a.Peer != e.Partner && !a.assumed && a.readers[0].host != rs.hostOf(e.Partner)
+	return len(e.MayAcknowledge) > 0 && e.Standby.Node != "" && a.Peer != e.Standby && !a.assumed && a.readers[0].host != rs.hostOf(e.Standby)
 }
 
 // awaitedStandby returns the member for which commits wait.
 func (rs *replicaSet) awaitedStandby(f facts) (dbstate.Peer, bool) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	switch named, answer := rs.db.host.Expected().Partner, rs.identified.verified(f); {
+	switch named, answer := rs.db.host.Expected().Standby, rs.identified.verified(f); {
 	case named != (dbstate.Peer{}):
 		return named, true
 	case len(answer) == 1:
@@ -147,7 +147,7 @@ func (rs *replicaSet) describe(out *dbstate.State, f facts) {
 	out.Answering = rs.answering(f)
 	if n := len(out.Answering); n > 1 && (!rs.db.host.Replacing() || len(rs.current().eviction.failed) > 0) {
 		out.Problems = append(out.Problems, dbstate.Problem{
-			Code:   problem.Stranger,
+			Code:   problem.ForeignReplica,
 			Text:   fmt.Sprintf("%d semi-sync replicas acknowledge commits, so the synchronous standby may not have the latest commit", n),
 			Remedy: "on all replicas but the synchronous standby: SET GLOBAL rpl_semi_sync_slave_enabled = OFF; STOP SLAVE IO_THREAD; START SLAVE IO_THREAD",
 			Breaks: true,

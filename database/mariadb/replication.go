@@ -68,9 +68,9 @@ func (c *session) admit(ctx context.Context, members []dbstate.Peer) error {
 // Expect implements [database.Replication].
 func (re *replication) Expect(e dbstate.Expected) { re.replicas.expect(e) }
 
-// Pair implements [database.Replication].
-func (re *replication) Pair(ctx context.Context, standby dbstate.Peer) error {
+// EnableSync implements [database.Replication].
+func (re *replication) EnableSync(ctx context.Context, standby dbstate.Peer) error {
 	return re.db.withSession(ctx, func(c *session) error {
-		return re.host.Pair(standby, func() error { return re.enableSync(ctx, c, standby) })
+		return re.host.EnableSync(standby, func() error { return re.enableSync(ctx, c, standby) })
 	})
 }

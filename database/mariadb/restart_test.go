@@ -18,7 +18,7 @@ func TestSetupThatEndsHalfWay(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	a := newPlain(t, "a", "")
-	must(t, a.Start(a.ctx(), database.Writer))
+	must(t, a.Start(a.ctx(), database.Primary))
 	a.do("SET GLOBAL read_only = OFF", "SET GLOBAL event_scheduler = ON", "CREATE TABLE shop.carts (id INT) ENGINE = MEMORY")
 	plan := Plan{Group: "orders", Data: true, ID: 10}
 	if cautions, err := a.Cautions(a.ctx(), plan); err != nil || !strings.Contains(text(dbstate.State{Problems: cautions}), "shop.carts") {
@@ -41,7 +41,7 @@ func TestSetupThatEndsHalfWay(t *testing.T) {
 		t.Fatal("the server starts with a broken setting")
 	}
 	must(t, restart.Undo(a.ctx()))
-	if !a.look().Writable || a.get("SELECT @@event_scheduler") != "ON" {
+	if !a.check().Writable || a.get("SELECT @@event_scheduler") != "ON" {
 		t.Fatal("a restart that failed isn't taken back")
 	}
 
@@ -51,8 +51,8 @@ func TestSetupThatEndsHalfWay(t *testing.T) {
 	must(t, last.Undo(a.ctx()))
 	must(t, a.host.Stop(a.ctx()))
 	must(t, tool.Control(a.ctx(), a.o.Control, "start"))
-	a.await("it starts by itself", func() bool { return a.look().Up })
-	if !a.look().Writable || a.get("SELECT @@log_bin") != "1" {
+	a.await("it starts by itself", func() bool { return a.check().Up })
+	if !a.check().Writable || a.get("SELECT @@log_bin") != "1" {
 		t.Error("it starts closed, or without the new settings")
 	}
 }

@@ -28,8 +28,8 @@ func (n *node) backUp(options ...string) string {
 func TestRestore(t *testing.T) {
 	tier.Lab(t)
 	a, b := newServers(t)
-	p := drivertest.Pair{T: t, Ctx: b.ctx, Writer: a.Server, To: b.Server, At: a.peer}
-	p.Beat()
+	p := drivertest.Pair{T: t, Ctx: b.ctx, Primary: a.Server, To: b.Server, At: a.peer}
+	p.Heartbeat()
 	old := a.backUp("--databases-exclude=lost+found")
 	a.do("INSERT INTO shop.orders (id, who) VALUES (1, 'a')")
 	b.await("it has the row", func() bool { return b.get("SELECT count(*) FROM shop.orders") == "1" })

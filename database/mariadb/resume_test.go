@@ -37,9 +37,9 @@ func TestTornFilesDontCostTheOnlyCopy(t *testing.T) {
 			before := a.get("SELECT @@gtid_binlog_state")
 			a.count(5)
 			tear(b)
-			a.crashAndStart(database.Writer) // it forgets the standby's session, which would block the reset
+			a.crashAndStart(database.Primary) // it forgets the standby's session, which would block the reset
 			a.do("RESET MASTER", "SET GLOBAL gtid_binlog_state = '"+before+"'")
-			if err, errant := b.Follow(b.ctx(), a.peer, true), new(database.Extra); !errors.As(err, &errant) {
+			if err, errant := b.Follow(b.ctx(), a.peer, true), new(database.Errant); !errors.As(err, &errant) {
 				t.Errorf("following a primary that has lost commits: %v", err)
 			}
 			if n := b.get("SELECT n FROM shop.counter"); n != "5" {
@@ -61,7 +61,7 @@ func TestTailOfPreviousPrimaryIsDiscarded(t *testing.T) {
 	})
 	b.promoteAndCount()
 	a.count(5)
-	c.await("it has received the tail", func() bool { return c.look().Received == a.get("SELECT @@gtid_binlog_pos") })
+	c.await("it has received the tail", func() bool { return c.check().Received == a.get("SELECT @@gtid_binlog_pos") })
 	c.startWithEmpty(sourceFile)
 	must(t, c.Follow(c.ctx(), b.peer, false))
 	b.do("INSERT INTO shop.orders VALUES (1, 'next')")
@@ -102,7 +102,7 @@ func TestRestartedReplicaKeepsFilterAndOwnDomain(t *testing.T) {
 
 	b.do("CREATE DATABASE errant") // in the primary's domain
 	b.crashAndStart(database.Replica)
-	if err, errant := b.Follow(b.ctx(), a.peer, false), new(database.Extra); !errors.As(err, &errant) {
+	if err, errant := b.Follow(b.ctx(), a.peer, false), new(database.Errant); !errors.As(err, &errant) {
 		t.Errorf("following with an errant transaction: %v", err)
 	}
 }
@@ -156,7 +156,7 @@ func TestDetachLeavesAReplicaThatReplicates(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			a, b := cutWriter(t)
+			a, b := cutPrimary(t)
 			interrupt(a, b)
 			a.restartDaemon()
 			a.o.Settings = a.dir + "/" + settingsName

@@ -116,7 +116,7 @@ func (re *replication) checkReuse(ctx context.Context, c *session, primary dbsta
 			return err
 		}
 		if theirs.has(last) && theirs.has(rival) {
-			return &database.Extra{Positions: rival.String(), Detail: "the primary has " + last.String() +
+			return &database.Errant{Positions: rival.String(), Detail: "the primary has " + last.String() +
 				" in its place, so this replica has errant transactions, and skips some of the primary's"}
 		}
 	}

@@ -15,9 +15,9 @@ import (
 // takeOver promotes a replica, and returns the position at which it began.
 func (n *node) takeOver() string {
 	n.t.Helper()
-	state, err := n.Complete(n.ctx())
+	state, err := n.CatchUp(n.ctx())
 	must(n.t, err)
-	must(n.t, n.Open(n.ctx(), false))
+	must(n.t, n.Promote(n.ctx(), false))
 	return state.Position
 }
 
@@ -29,11 +29,11 @@ func (n *node) insert(first, last int) {
 }
 
 // refuses requires that Follow finds errant transactions, and leaves the receiver stopped.
-func (n *node) refuses(primary *node) database.Extra {
+func (n *node) refuses(primary *node) database.Errant {
 	n.t.Helper()
 	err := n.Follow(n.ctx(), primary.peer, false)
-	errant, is := errors.AsType[*database.Extra](err)
-	if s := n.look(); !is || s.Connected || s.Source != primary.peer.Address {
+	errant, is := errors.AsType[*database.Errant](err)
+	if s := n.check(); !is || s.Connected || s.Source != primary.peer.Address {
 		n.t.Fatalf("Follow returns %v, and leaves %+v", err, s)
 	}
 	return *errant
@@ -61,7 +61,7 @@ func loseTail(t *testing.T) (a, b, third *node, fork string) {
 func (n *node) rebuildAndFollow(primary *node) {
 	n.t.Helper()
 	var stream bytes.Buffer
-	must(n.t, errors.Join(n.Close(n.ctx(), false), primary.Send(primary.ctx(), &stream)))
+	must(n.t, errors.Join(n.Demote(n.ctx(), false), primary.Send(primary.ctx(), &stream)))
 	must(n.t, n.Replace(n.ctx(), &stream))
 	must(n.t, n.Follow(n.ctx(), primary.peer, false))
 }
@@ -69,7 +69,7 @@ func (n *node) rebuildAndFollow(primary *node) {
 func TestSequenceNumbersAreNotUsedAgain(t *testing.T) {
 	tier.Long(t)
 	a, b, third, fork := loseTail(t)
-	must(t, b.Close(b.ctx(), true))
+	must(t, b.Demote(b.ctx(), true))
 	a.takeOver()
 	a.insert(3, 20)
 	third.do("START SLAVE IO_THREAD")
@@ -85,7 +85,7 @@ func TestSequenceNumbersAreNotUsedAgain(t *testing.T) {
 	lost, _ := parsePosition(a.get("SELECT @@gtid_binlog_pos"))
 	b.takeOver()
 	a.rebuildAndFollow(b)
-	must(t, b.Close(b.ctx(), true))
+	must(t, b.Demote(b.ctx(), true))
 	a.takeOver()
 	if next, _ := parsePosition(a.get("SELECT @@gtid_binlog_pos")); next[0].number < lost[0].number+skippedNumbers/2 {
 		t.Errorf("the server had used %s, and continues at %s", lost, next)
@@ -94,12 +94,12 @@ func TestSequenceNumbersAreNotUsedAgain(t *testing.T) {
 	// A replica goes past the numbers that were left out, and doesn't take them for skipped
 	// commits.
 	must(t, b.Follow(b.ctx(), a.peer, false))
-	b.look()
+	b.check()
 	a.insert(3, 3)
 	b.awaitOrder(3)
 	b.do("STOP SLAVE SQL_THREAD", "START SLAVE SQL_THREAD")
-	b.await("it is checked", func() bool { return b.look().Unsure == "" })
-	for _, p := range b.look().Problems {
+	b.await("it is checked", func() bool { return b.check().Unsure == "" })
+	for _, p := range b.check().Problems {
 		if p.Breaks {
 			t.Error(p)
 		}
@@ -110,8 +110,8 @@ func TestSequenceNumbersAreNotUsedAgain(t *testing.T) {
 func TestAReusedGTIDIsErrant(t *testing.T) {
 	tier.Long(t)
 	a, b, third, fork := loseTail(t)
-	must(t, b.Close(b.ctx(), true))
-	state, err := a.Complete(a.ctx())
+	must(t, b.Demote(b.ctx(), true))
+	state, err := a.CatchUp(a.ctx())
 	must(t, err)
 	a.do("STOP SLAVE", "RESET SLAVE ALL", "SET GLOBAL read_only = OFF")
 	a.insert(3, 20)
@@ -147,9 +147,9 @@ func TestAConnectedReplicaIsCompared(t *testing.T) {
 	must(t, a.probe.db.logAt(a.ctx(), skippedNumbers))
 	a.insert(2, 2)
 	b.awaitOrder(2)
-	life := b.look().Life
+	runID := b.check().RunID
 	must(t, b.Follow(b.ctx(), a.peer, false))
-	if s := b.look(); s.Life != life || !s.Connected {
+	if s := b.check(); s.RunID != runID || !s.Connected {
 		t.Errorf("with a harmless write: %+v", s)
 	}
 

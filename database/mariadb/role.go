@@ -24,15 +24,15 @@ type role struct {
 	demoted demotion
 }
 
-// Complete implements [database.RoleChanger].
-func (ro *role) Complete(ctx context.Context) (dbstate.State, error) {
+// CatchUp implements [database.RoleChanger].
+func (ro *role) CatchUp(ctx context.Context) (dbstate.State, error) {
 	state, err := ro.catchUp(ctx)
-	state.Life = ro.host.Life(state.Life)
+	state.RunID = ro.host.RunID(state.RunID)
 	return state, err
 }
 
 // Shutdown implements [database.Process]. It is here because it begins with a demotion.
-func (ro *role) Shutdown(ctx context.Context) error { return ro.host.Shutdown(ctx, ro.Close) }
+func (ro *role) Shutdown(ctx context.Context) error { return ro.host.Shutdown(ctx, ro.Demote) }
 
 // StepDown has nothing to do, because this server can follow at once.
 func (*role) StepDown(context.Context) {}

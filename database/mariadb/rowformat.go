@@ -90,7 +90,7 @@ func (db *connections) formatProblems(f facts) []dbstate.Problem {
 		return nil
 	}
 	return []dbstate.Problem{{
-		Code: problem.BeingMended, Mendable: true,
+		Code: problem.BeingFixed, Fixable: true,
 		Text: "binlog_format is " + f.set["binlog_format"] + "; solevip sets it to ROW, unless an option file sets it",
 	}}
 }

@@ -37,9 +37,9 @@ func TestAStandbyInAnotherTimeZoneStoresTheSameValues(t *testing.T) {
 	must(t, err)
 	must(t, writeProgram(b.o.Control, []byte(strings.Replace(string(control), "setsid", "TZ=JST-9 setsid", 1))))
 	for range 2 { // the format outlasts a restart
-		must(t, a.Start(a.ctx(), database.Writer))
+		must(t, a.Start(a.ctx(), database.Primary))
 		must(t, b.Start(b.ctx(), database.Replica))
-		must(t, a.Open(a.ctx(), false))
+		must(t, a.Promote(a.ctx(), false))
 		must(t, b.Follow(b.ctx(), a.peer, false))
 		must(t, run(a.login("app"), "CREATE OR REPLACE TABLE shop.times (at DATETIME DEFAULT CURRENT_TIMESTAMP)",
 			"INSERT INTO shop.times VALUES ()"))
@@ -61,13 +61,13 @@ func TestARunningPairChangesToRows(t *testing.T) {
 			a, b := newPair(t, "--slave-parallel-threads="+workers)
 			a.do("SET GLOBAL binlog_format = MIXED, init_slave = ''")
 			b.do("SET GLOBAL binlog_format = MIXED")
-			pool, life := a.login("app"), b.look().Life
+			pool, runID := a.login("app"), b.check().RunID
 			nothing := "DELETE FROM shop.orders WHERE id = -1"
 			for _, n := range []*node{b, a} {
-				if p := n.problem("binlog_format is MIXED"); !p.Mendable || p.Warns || p.Breaks {
+				if p := n.problem("binlog_format is MIXED"); !p.Fixable || p.Warns || p.Breaks {
 					t.Errorf("%s: %+v", n.name, p)
 				}
-				must(t, n.Mend(n.ctx()))
+				must(t, n.Fix(n.ctx()))
 				n.hasFormat("ROW")
 			}
 			sameSettings(a, b)
@@ -75,7 +75,7 @@ func TestARunningPairChangesToRows(t *testing.T) {
 			t.Log("the standby logs each GTID of a session from before, also after its applier has restarted")
 			a.replicatesTo(b)
 			b.do("STOP SLAVE SQL_THREAD")
-			must(t, b.Mend(b.ctx()))
+			must(t, b.Fix(b.ctx()))
 			for _, write := range []string{newOrder(), nothing} {
 				must(t, run(pool, write))
 				a.replicatesTo(b)
@@ -90,19 +90,19 @@ func TestARunningPairChangesToRows(t *testing.T) {
 			b.do("STOP SLAVE SQL_THREAD")
 			must(t, run(a.login("app"), newOrder()))
 			must(t, run(pool, nothing, newOrder(), nothing))
-			must(t, b.Mend(b.ctx()))
+			must(t, b.Fix(b.ctx()))
 			a.replicatesTo(b)
 			second := a.login("root")
 			must(t, run(second, "SET binlog_format = MIXED", "CREATE TEMPORARY TABLE shop.more (n INT)", nothing))
 			a.replicatesTo(b)
-			if b.look().Life != life {
+			if b.check().RunID != runID {
 				t.Error("the standby has lost its relay log")
 			}
 			b.hasFormat("ROW")
-			must(t, a.Unpair(a.ctx()))
+			must(t, a.DisableSync(a.ctx()))
 			must(t, a.Kill(a.ctx())) // before it can log the end of those tables
 			b.takeOver()
-			must(t, a.Start(a.ctx(), database.Writer))
+			must(t, a.Start(a.ctx(), database.Primary))
 			must(t, a.Follow(a.ctx(), b.peer, true))
 			must(t, run(b.login("app"), newOrder()))
 			b.replicatesTo(a)
@@ -122,7 +122,7 @@ func TestTheOperatorsFormatStays(t *testing.T) {
 			must(t, step.Do(n.ctx()))
 		}
 	}
-	must(t, n.Start(n.ctx(), database.Writer))
+	must(t, n.Start(n.ctx(), database.Primary))
 	setUp()
 	n.hasFormat("ROW")
 
@@ -130,15 +130,15 @@ func TestTheOperatorsFormatStays(t *testing.T) {
 	must(t, os.WriteFile(n.dir+"/conf.d/00-own.cnf", []byte("[mysqld]\nbinlog-format = MIXED\n"), 0o644))
 	n.do("SET GLOBAL binlog_format = MIXED")
 	for range 2 {
-		must(t, n.Mend(n.ctx()))
+		must(t, n.Fix(n.ctx()))
 		setUp()
-		must(t, n.Open(n.ctx(), false))
+		must(t, n.Promote(n.ctx(), false))
 		n.hasFormat("MIXED")
-		if problems := text(n.look()); strings.Contains(problems, "binlog_format") {
+		if problems := text(n.check()); strings.Contains(problems, "binlog_format") {
 			t.Error(problems)
 		}
 		must(t, n.Kill(n.ctx()))
-		must(t, n.Start(n.ctx(), database.Writer))
+		must(t, n.Start(n.ctx(), database.Primary))
 	}
 }
 
@@ -147,7 +147,7 @@ func TestOnlyALogThatInitTurnsOnExpires(t *testing.T) {
 	t.Parallel()
 	a, b := newPlain(t, "a", "log_bin = own-bin"), newPlain(t, "b", "")
 	for n, want := range map[*node]string{a: "0", b: defaultExpiry} {
-		must(t, n.Start(n.ctx(), database.Writer))
+		must(t, n.Start(n.ctx(), database.Primary))
 		for range 2 {
 			steps, err := n.Setup(n.ctx(), Plan{Group: "orders", Data: true, ID: 10})
 			must(t, err)

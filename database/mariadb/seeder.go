@@ -281,7 +281,7 @@ func (se *seeder) unblockBackup(ctx context.Context) {
 
 // tailBegins is the first transaction after the fork in each domain that has errant ones. It is nil
 // unless the server that wrote last before the fork wrote them all.
-func tailBegins(errant database.Extra, fork string) (first position) {
+func tailBegins(errant database.Errant, fork string) (first position) {
 	last, _ := parsePosition(errant.Positions)
 	at, _ := parsePosition(fork)
 	for _, g := range last {
@@ -294,7 +294,7 @@ func tailBegins(errant database.Extra, fork string) (first position) {
 	return first.unique()
 }
 
-func (se *seeder) Renew(ctx context.Context, from io.Reader, errant database.Extra, fork string) error {
+func (se *seeder) Renew(ctx context.Context, from io.Reader, errant database.Errant, fork string) error {
 	for _, first := range tailBegins(errant, fork) {
 		se.host.Rebuilder.KeepTail(ctx, "STOP SLAVE", func(t logfile.Transaction) bool { return gtidOf(t) == first })
 	}
@@ -357,6 +357,6 @@ func (se *seeder) compareBackup(ctx context.Context, o mysqlbase.Origin) error {
 func (se *seeder) Received() uint64 { return se.data.exchange().Received() }
 
 // IsTail implements [database.Seeder].
-func (*seeder) IsTail(errant database.Extra, fork string) bool {
+func (*seeder) IsTail(errant database.Errant, fork string) bool {
 	return tailBegins(errant, fork) != nil
 }

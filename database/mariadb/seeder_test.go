@@ -57,9 +57,9 @@ type pausedServer struct {
 	stopped local.Process
 }
 
-func (s pausedServer) Look(ctx context.Context) dbstate.State {
+func (s pausedServer) Check(ctx context.Context) dbstate.State {
 	defer s.stopped.Signal(syscall.SIGCONT)
-	return s.Server.Look(ctx)
+	return s.Server.Check(ctx)
 }
 
 // TestCopy: under load, a server with other data gets a copy, and becomes the partner.
@@ -69,11 +69,11 @@ func TestCopy(t *testing.T) {
 	t.Parallel()
 	logs := t.TempDir()
 	a, b := newNode(t, "a", 1), newNode(t, "b", 2, "--log-bin="+logs+"/bin")
-	must(t, a.Start(a.ctx(), database.Writer))
-	must(t, a.Open(a.ctx(), false))
+	must(t, a.Start(a.ctx(), database.Primary))
+	must(t, a.Promote(a.ctx(), false))
 	orders := a.shop(3)
 	orders.more(100)
-	must(t, b.Start(b.ctx(), database.Writer))
+	must(t, b.Start(b.ctx(), database.Primary))
 	b.do("INSERT INTO shop.orders VALUES (1000000, 'old')", "CREATE DATABASE other", "CREATE TABLE other.t (id INT PRIMARY KEY)")
 	must(t, os.WriteFile(b.dir+"/data/server.pem", []byte("its own"), 0o600))
 
@@ -102,17 +102,17 @@ func TestCopy(t *testing.T) {
 	if text, err := os.ReadFile(b.dir + "/data/mysql_upgrade_info"); string(text) != "10.6.1-MariaDB" {
 		t.Errorf("the version of its data: %q, %v", text, err)
 	}
-	if state := b.look(); !state.Up || state.Writable {
+	if state := b.check(); !state.Up || state.Writable {
 		t.Errorf("%+v", state)
 	}
 	orders.more(100)
 	must(t, b.Follow(b.ctx(), a.peer, true))
-	must(t, a.Pair(a.ctx(), b.peer))
+	must(t, a.EnableSync(a.ctx(), b.peer))
 	orders.more(100)
 	must(t, a.Kill(a.ctx()))
-	_, err := b.Complete(b.ctx())
+	_, err := b.CatchUp(b.ctx())
 	must(t, err)
-	must(t, b.Open(b.ctx(), false))
+	must(t, b.Promote(b.ctx(), false))
 	b.has(orders)
 	if b.get("SELECT @@server_id") != "2" || b.get("SELECT COUNT(*) FROM shop.orders WHERE who = 'old'") != "0" {
 		t.Error("it isn't the copy, or not itself any more")
@@ -135,8 +135,8 @@ func TestCopy(t *testing.T) {
 	data, err := filepath.EvalSymlinks(b.o.Data)
 	must(t, err)
 	kept, _ := filepath.Glob(data + "-extra-*")
-	if len(kept) != 1 || !strings.Contains(text(b.look()), kept[0]) {
-		t.Fatalf("kept: %v; the status says: %s", kept, text(b.look()))
+	if len(kept) != 1 || !strings.Contains(text(b.check()), kept[0]) {
+		t.Fatalf("kept: %v; the status says: %s", kept, text(b.check()))
 	}
 	must(t, os.Mkdir(data+"/"+b.probe.data.exchange().Hidden+"solevip-extra-1", 0o700)) // as in a mount point
 	if name := b.get("SHOW DATABASES LIKE '%extra%'"); name != "" {
@@ -144,7 +144,7 @@ func TestCopy(t *testing.T) {
 	}
 	must(t, b.Kill(b.ctx()))
 	must(t, errors.Join(os.RemoveAll(data), os.Rename(kept[0], data)))
-	must(t, b.Start(b.ctx(), database.Writer))
+	must(t, b.Start(b.ctx(), database.Primary))
 	if b.get("SELECT who FROM shop.orders WHERE id = 1000000") != "old" {
 		t.Error("the old row is gone")
 	}
@@ -168,7 +168,7 @@ func TestCopyWithFilesElsewhere(t *testing.T) {
 	}
 	fill("far_old")
 	must(t, a.host.Stop(a.ctx()))
-	must(t, a.Start(a.ctx(), database.Writer))
+	must(t, a.Start(a.ctx(), database.Primary))
 	fill("far_new") // only the log has it yet
 	b.do("DROP DATABASE shop")
 	must(t, a.copyTo(b, 0))
@@ -187,16 +187,16 @@ func TestACopyDoesNotWaitForAHeartbeat(t *testing.T) {
 	need.Programs(t, "mariadb-backup")
 	t.Parallel()
 	a := newNode(t, "a", 1)
-	must(t, a.Start(a.ctx(), database.Writer))
-	must(t, a.Open(a.ctx(), false))
-	a.beat(1)
-	must(t, a.Open(a.ctx(), true))
+	must(t, a.Start(a.ctx(), database.Primary))
+	must(t, a.Promote(a.ctx(), false))
+	a.heartbeat(1)
+	must(t, a.Promote(a.ctx(), true))
 	ended := make(chan error, 1)
 	go func() {
 		_, err := a.CommitHeartbeat(a.ctx(), dbstate.Heartbeat{Data: "shop", Number: 2})
 		ended <- err
 	}()
-	a.await("the heartbeat waits", func() bool { return a.look().Waiting > 0 })
+	a.await("the heartbeat waits", func() bool { return a.check().Waiting > 0 })
 	must(t, a.Send(a.ctx(), io.Discard))
 	if err := <-ended; !errors.Is(err, database.ErrUnconfirmed) {
 		t.Errorf("the heartbeat ended with %v", err)
@@ -223,8 +223,8 @@ func TestACopyHasNoFileOfRoots(t *testing.T) {
 	// These are root's on a disk of its own, and after a package's upgrade.
 	must(t, errors.Join(os.Mkdir(a.dir+"/data/lost+found", 0o700), os.RemoveAll(a.dir+"/data/mysql_upgrade_info"),
 		os.WriteFile(a.dir+"/data/mysql_upgrade_info", []byte("10.11.0-MariaDB"), 0o600), os.WriteFile(a.dir+"/data/debian-10.11.flag", nil, 0o600)))
-	must(t, a.Start(a.ctx(), database.Writer))
-	must(t, a.Open(a.ctx(), false))
+	must(t, a.Start(a.ctx(), database.Primary))
+	must(t, a.Promote(a.ctx(), false))
 	a.do("INSERT INTO shop.orders VALUES (1, 'copied')")
 	must(t, a.copyTo(b, 0))
 
@@ -262,8 +262,8 @@ func TestCopyOfAnIdleServerWithANewID(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	a, b := newNode(t, "a", 1), newNode(t, "b", 2)
-	must(t, a.Start(a.ctx(), database.Writer))
-	must(t, a.Open(a.ctx(), false))
+	must(t, a.Start(a.ctx(), database.Primary))
+	must(t, a.Promote(a.ctx(), false))
 	a.do("INSERT INTO shop.orders VALUES (1, 'before')", "SET GLOBAL server_id = 11")
 	must(t, b.Start(b.ctx(), database.Replica))
 
@@ -272,7 +272,7 @@ func TestCopyOfAnIdleServerWithANewID(t *testing.T) {
 		t.Fatalf("the copy ends at %q, and its source at %q", got, want)
 	}
 	must(t, b.Follow(b.ctx(), a.peer, true))
-	must(t, a.Pair(a.ctx(), b.peer))
+	must(t, a.EnableSync(a.ctx(), b.peer))
 	a.do("INSERT INTO shop.orders VALUES (2, 'after')")
 	b.await("it has both rows", func() bool { return b.get("SELECT COUNT(*) FROM shop.orders") == "2" })
 }

@@ -178,7 +178,7 @@ func (re *replication) commitMarker(ctx context.Context, release func() error) (
 	return at, err
 }
 
-func (re *replication) Unpair(ctx context.Context) error {
+func (re *replication) DisableSync(ctx context.Context) error {
 	if err := re.db.setSemiSync(ctx, false); err != nil {
 		return err
 	}

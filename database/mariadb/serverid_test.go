@@ -33,10 +33,10 @@ func TestConnectionsThatAreOlderThanTheServerID(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	a, b := newNode(t, "a", 1), newNode(t, "b", 2)
-	must(t, a.Start(a.ctx(), database.Writer))
-	must(t, a.Open(a.ctx(), false))
+	must(t, a.Start(a.ctx(), database.Primary))
+	must(t, a.Promote(a.ctx(), false))
 	must(t, b.Start(b.ctx(), database.Replica))
-	a.beat(1)
+	a.heartbeat(1)
 	older := make([]*session, 4)
 	for i := range older {
 		var err error
@@ -48,12 +48,12 @@ func TestConnectionsThatAreOlderThanTheServerID(t *testing.T) {
 	}
 	a.do("SET GLOBAL server_id = 11", "SET SESSION server_id = 1") // as if from another connection
 
-	if at := a.beat(2); !strings.HasPrefix(at, "0-11-") {
+	if at := a.heartbeat(2); !strings.HasPrefix(at, "0-11-") {
 		t.Errorf("the heartbeat is logged as %s", at)
 	}
 	a.do("SET SESSION server_id = 1")
 	must(t, b.Follow(b.ctx(), a.peer, true))
-	must(t, a.Pair(a.ctx(), b.peer))
+	must(t, a.EnableSync(a.ctx(), b.peer))
 	if at := a.get("SELECT @@gtid_binlog_pos"); !strings.HasPrefix(at, "0-11-") {
 		t.Errorf("the write of the pairing is logged as %s", at)
 	}

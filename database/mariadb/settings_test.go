@@ -81,7 +81,7 @@ func TestRelaySyncOfAnEarlierInitIsRemoved(t *testing.T) {
 	)
 	n := newPlain(t, "a", "log_bin = binlog")
 	must(t, n.Start(n.ctx(), database.Replica))
-	life := n.look().Life
+	runID := n.check().RunID
 	for _, row := range []struct{ name, file, other, running, wantFile, want string }{
 		{"db init's", old, "", "1", clean, "10000"},
 		{"the operator's file has it too", old, line, "1", clean, "1"},
@@ -98,14 +98,14 @@ func TestRelaySyncOfAnEarlierInitIsRemoved(t *testing.T) {
 			t.Errorf("%s: another db init writes\n%s", row.name, again)
 		}
 		n.probe.optionFile.relaySync = relaysync.Leftover{} // a new daemon
-		n.look()
-		must(t, n.Mend(n.ctx()))
+		n.check()
+		must(t, n.Fix(n.ctx()))
 		file, err := os.ReadFile(n.o.Settings)
 		must(t, err)
 		if got := n.get("SELECT @@sync_relay_log"); got != row.want || string(file) != row.wantFile {
 			t.Errorf("%s: the value is %s, and the file\n%s", row.name, got, file)
 		}
-		if s := n.look(); s.Life != life || strings.Contains(text(s), "sync_relay_log") != (row.want == "1") {
+		if s := n.check(); s.RunID != runID || strings.Contains(text(s), "sync_relay_log") != (row.want == "1") {
 			t.Errorf("%s: %+v", row.name, s)
 		}
 	}

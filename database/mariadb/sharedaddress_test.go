@@ -19,12 +19,12 @@ func TestAMemberAtItsRivalsAddressIsRefusedAsStandby(t *testing.T) {
 	}
 	behindNAT, both := a.linkFrom("127.0.0.2").peer, []dbstate.Peer{b.peer, c.peer}
 	a.Expect(dbstate.Expected{Members: both, MayAcknowledge: both})
-	must(t, a.Open(ctx, false))
+	must(t, a.Promote(ctx, false))
 	for _, move := range [][2]*node{{c, b}, {b, c}} { // while both respond, either may be the standby
 		must(t, move[1].Follow(ctx, behindNAT, false))
 		must(t, move[0].Follow(ctx, behindNAT, true))
-		a.await("the member is accepted", func() bool { return a.Pair(ctx, move[0].peer) == nil })
-		a.Expect(dbstate.Expected{Partner: move[0].peer, Members: both, MayAcknowledge: []dbstate.Peer{move[0].peer}})
+		a.await("the member is accepted", func() bool { return a.EnableSync(ctx, move[0].peer) == nil })
+		a.Expect(dbstate.Expected{Standby: move[0].peer, Members: both, MayAcknowledge: []dbstate.Peer{move[0].peer}})
 		a.await("the other is let in", func() bool { return a.Upkeep(ctx, dbstate.LetMembersIn) == nil })
 		a.Expect(dbstate.Expected{Members: both, MayAcknowledge: both})
 	}
@@ -33,26 +33,26 @@ func TestAMemberAtItsRivalsAddressIsRefusedAsStandby(t *testing.T) {
 	paused := make(chan error, 1)
 	go func() {
 		paused <- a.probe.db.withSession(ctx, func(s *session) error {
-			return a.host.Pair(b.peer, func() error {
+			return a.host.EnableSync(b.peer, func() error {
 				_, err := a.host.PauseSharedAddress(ctx, s.Session, a.probe.replicas.hostOf)
 				return err
 			})
 		})
 	}()
-	c.await("it is disconnected", func() bool { return !c.look().Connected })
+	c.await("it is disconnected", func() bool { return !c.check().Connected })
 	must(t, <-paused)
 	for _, n := range []*node{b, c} {
-		n.await("it reconnects by itself", func() bool { return n.look().Connected })
+		n.await("it reconnects by itself", func() bool { return n.check().Connected })
 	}
 
 	must(t, b.Kill(ctx)) // it may come back at any moment, and would acknowledge then
 	must(t, c.Follow(ctx, behindNAT, true))
-	if err := a.Pair(ctx, c.peer); err == nil || !strings.Contains(err.Error(), "connects from 127.0.0.2 like") {
+	if err := a.EnableSync(ctx, c.peer); err == nil || !strings.Contains(err.Error(), "connects from 127.0.0.2 like") {
 		t.Fatalf("the second member at that address: %v", err)
 	}
 
 	must(t, c.Follow(ctx, a.linkFrom("127.0.0.3").peer, true))
-	a.await("it is accepted at an address of its own", func() bool { return a.Pair(ctx, c.peer) == nil })
+	a.await("it is accepted at an address of its own", func() bool { return a.EnableSync(ctx, c.peer) == nil })
 	if got := a.get("SELECT GROUP_CONCAT(DISTINCT host) FROM mysql.user WHERE max_updates > 0"); got != "127.0.0.2" {
 		t.Errorf("the locked hosts are %q", got)
 	}

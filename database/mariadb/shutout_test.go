@@ -25,13 +25,13 @@ func TestFormerStandbyIsShutOut(t *testing.T) {
 	fromB, fromC := a.linkFrom("127.0.0.2").peer, a.linkFrom("127.0.0.3").peer
 	both := []dbstate.Peer{b.peer, c.peer}
 	expect := func(standby dbstate.Peer, may ...dbstate.Peer) {
-		a.Expect(dbstate.Expected{Partner: standby, Members: both, MayAcknowledge: may})
+		a.Expect(dbstate.Expected{Standby: standby, Members: both, MayAcknowledge: may})
 	}
 	answering := func(count int) {
 		t.Helper()
 		a.await("the right members acknowledge", func() bool {
-			s := a.look()
-			if slices.ContainsFunc(s.Problems, func(p dbstate.Problem) bool { return p.Breaks || p.Warns && p.Code == problem.Stranger }) {
+			s := a.check()
+			if slices.ContainsFunc(s.Problems, func(p dbstate.Problem) bool { return p.Breaks || p.Warns && p.Code == problem.ForeignReplica }) {
 				t.Fatalf("%+v", s.Problems)
 			}
 			return len(s.Answering) == count && s.Unsure == ""
@@ -40,8 +40,8 @@ func TestFormerStandbyIsShutOut(t *testing.T) {
 	refused := func(n *node) {
 		t.Helper()
 		n.await("its login is refused", func() bool {
-			a.look()
-			return slices.ContainsFunc(n.look().Problems, func(p dbstate.Problem) bool { return strings.Contains(p.Text, "is locked") })
+			a.check()
+			return slices.ContainsFunc(n.check().Problems, func(p dbstate.Problem) bool { return strings.Contains(p.Text, "is locked") })
 		})
 	}
 	letIn := func() { a.await("the task has run", func() bool { return a.Upkeep(ctx, dbstate.LetMembersIn) == nil }) }
@@ -52,10 +52,10 @@ func TestFormerStandbyIsShutOut(t *testing.T) {
 		}
 	}
 	expect(dbstate.Peer{}, both...)
-	must(t, a.Open(ctx, false))
+	must(t, a.Promote(ctx, false))
 	must(t, b.Follow(ctx, fromB, true))
 	must(t, c.Follow(ctx, fromC, false))
-	must(t, a.Pair(ctx, b.peer))
+	must(t, a.EnableSync(ctx, b.peer))
 	expect(b.peer, b.peer)
 	answering(1)
 
@@ -63,12 +63,12 @@ func TestFormerStandbyIsShutOut(t *testing.T) {
 	frozen := b.host.Find()
 	must(t, frozen.Signal(syscall.SIGSTOP))
 	orders := a.shop(4)
-	a.await("commits are stuck", func() bool { return len(a.look().Answering) == 0 })
+	a.await("commits are stuck", func() bool { return len(a.check().Answering) == 0 })
 	expect(dbstate.Peer{}, both...)
 	must(t, c.Follow(ctx, fromC, true))
 	answering(2)
 	began := time.Now()
-	must(t, a.Pair(ctx, c.peer))
+	must(t, a.EnableSync(ctx, c.peer))
 	t.Log("the proof took", time.Since(began))
 	orders.more(10)
 	orders.stop()
@@ -88,9 +88,9 @@ func TestFormerStandbyIsShutOut(t *testing.T) {
 	t.Log("it is let in as an asynchronous replica")
 	followed := make(chan error, 1)
 	go func() { followed <- b.Follow(ctx, fromB, false) }()
-	b.await("it no longer acknowledges", func() bool { return !b.look().Acknowledges })
+	b.await("it no longer acknowledges", func() bool { return !b.check().Acknowledges })
 	expect(c.peer, c.peer)
-	a.await("it follows", func() bool { a.look(); return len(followed) > 0 })
+	a.await("it follows", func() bool { a.check(); return len(followed) > 0 })
 	must(t, <-followed)
 	locked(a, "")
 
@@ -98,7 +98,7 @@ func TestFormerStandbyIsShutOut(t *testing.T) {
 	readers := a.awaitReaders(2)
 	expect(c.peer, both...)
 	a.probe.replicas.logins[b.name] = login{host: "127.0.0.2"}
-	must(t, a.Pair(ctx, c.peer))
+	must(t, a.EnableSync(ctx, c.peer))
 	if locked(a, "127.0.0.2"); !slices.Equal(a.readers(), readers) {
 		t.Fatalf("the readers were %v, and are %v", readers, a.readers())
 	}
@@ -113,14 +113,14 @@ func TestFormerStandbyIsShutOut(t *testing.T) {
 
 	t.Log("without a standby in the ledger, both acknowledge")
 	expect(dbstate.Peer{}, both...)
-	a.await("all are let in", func() bool { return !slices.Contains(a.look().Due, dbstate.LetMembersIn) })
+	a.await("all are let in", func() bool { return !slices.Contains(a.check().Due, dbstate.LetMembersIn) })
 	must(t, b.Follow(ctx, fromB, true))
 	answering(2)
 	_, err := a.CommitHeartbeat(ctx, dbstate.Heartbeat{Data: "shop", Number: 1})
 	must(t, err)
 	must(t, a.probe.db.withSession(ctx, func(backup *session) error {
 		must(t, backup.Exec(ctx, "BACKUP STAGE START")) // a backup spends nearly all its time there
-		must(t, a.Pair(ctx, b.peer))
+		must(t, a.EnableSync(ctx, b.peer))
 		return backup.Exec(ctx, "BACKUP STAGE END")
 	}))
 	expect(b.peer, both...)
@@ -130,10 +130,10 @@ func TestFormerStandbyIsShutOut(t *testing.T) {
 	}
 
 	t.Log("a former primary keeps no lock")
-	must(t, a.Close(ctx, true))
-	_, err = b.Complete(ctx)
+	must(t, a.Demote(ctx, true))
+	_, err = b.CatchUp(ctx)
 	must(t, err)
-	must(t, b.Open(ctx, false))
+	must(t, b.Promote(ctx, false))
 	must(t, a.Follow(ctx, b.peer, true))
 	locked(a, "")
 }

@@ -41,14 +41,14 @@ func (ro *role) Drain(ctx context.Context) error {
 	})
 }
 
-func (ro *role) WatchPartner(ctx context.Context, standby dbstate.Peer) (database.PartnerWatch, error) {
+func (ro *role) OpenStandbyWatch(ctx context.Context, standby dbstate.Peer) (database.StandbyWatch, error) {
 	there, err := ro.host.Dial(ctx, standby)
 	if err != nil {
 		return nil, err
 	}
 	// Other domains may end with what this server once applied, or with an old primary's last write.
 	written := "SELECT REGEXP_SUBSTR(@@global.gtid_binlog_pos, CONCAT('(?<![0-9-])', @@global.gtid_domain_id, '-[0-9]+-[0-9]+')) AS at"
-	return &mysqlbase.PartnerWatch{Host: ro.host, There: there, Written: written, Applied: func(ctx context.Context, at string) (bool, error) {
+	return &mysqlbase.StandbyWatch{Host: ro.host, There: there, Written: written, Applied: func(ctx context.Context, at string) (bool, error) {
 		row, err := there.Row(ctx, "SELECT MASTER_GTID_WAIT(?, 1) AS late", at)
 		return row["late"] == "0", err
 	}}, nil

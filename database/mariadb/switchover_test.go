@@ -18,31 +18,31 @@ func TestRolesAreSwapped(t *testing.T) {
 		orders := a.shop(1)
 		orders.more(5)
 		orders.stop()
-		must(t, a.Close(a.ctx(), true))
-		_, err := b.Complete(b.ctx())
+		must(t, a.Demote(a.ctx(), true))
+		_, err := b.CatchUp(b.ctx())
 		must(t, err)
 		before := b.get(logFile)
 		must(t, b.PrepareSwap(b.ctx()))
 		if after := b.get(logFile); (after != before) != long {
 			t.Errorf("a long log: %v; it was %s, and is %s", long, before, after)
 		}
-		must(t, b.Open(b.ctx(), true))
+		must(t, b.Promote(b.ctx(), true))
 		must(t, a.Follow(a.ctx(), b.peer, true))
-		must(t, b.Pair(b.ctx(), a.peer))
+		must(t, b.EnableSync(b.ctx(), a.peer))
 		b.has(orders)
 		b.do("DELETE FROM shop.orders")
 		a, b = b, a
 	}
 }
 
-// TestTheWatchedPartnerNeedsNoNewLogin, so the former writer follows it sooner.
-func TestTheWatchedPartnerNeedsNoNewLogin(t *testing.T) {
+// TestTheWatchedStandbyNeedsNoNewLogin, so the former primary follows it sooner.
+func TestTheWatchedStandbyNeedsNoNewLogin(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t)
 	a.tasks.suspend() // it would ask the partner, too
-	watch, err := a.WatchPartner(a.ctx(), b.peer)
+	watch, err := a.OpenStandbyWatch(a.ctx(), b.peer)
 	must(t, err)
-	must(t, watch.(*mysqlbase.PartnerWatch).There.Exec(a.ctx(), "SET @watched = 'yes'"))
+	must(t, watch.(*mysqlbase.StandbyWatch).There.Exec(a.ctx(), "SET @watched = 'yes'"))
 	watch.Close()
 
 	c, err := a.session(a.ctx())

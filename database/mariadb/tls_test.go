@@ -36,10 +36,10 @@ func TestEncryptedReplication(t *testing.T) {
 
 	a, b := newServers(t, "--ssl-cert="+dir+"/cert.pem", "--ssl-key="+dir+"/key.pem")
 	a.do("ALTER USER " + mysqlbase.Account + "@'%' REQUIRE SSL")
-	must(t, a.Pair(a.ctx(), b.peer))
+	must(t, a.EnableSync(a.ctx(), b.peer))
 	b.do("STOP SLAVE", "RESET SLAVE ALL")
 	must(t, b.Follow(b.ctx(), a.peer, true))
-	must(t, a.Pair(a.ctx(), b.peer))
+	must(t, a.EnableSync(a.ctx(), b.peer))
 }
 
 // Since 11.4 a replica checks by default that a certificate from a trusted CA names the address.
@@ -50,9 +50,9 @@ func TestAReplicaNoLongerVerifiesWhatNobodyAskedFor(t *testing.T) {
 	must(t, errors.Join(os.WriteFile(dir+"/cert.pem", chain, 0o600), os.WriteFile(dir+"/key.pem", key, 0o600)))
 	a, b := newPair(t, "--ssl-cert="+dir+"/cert.pem", "--ssl-key="+dir+"/key.pem")
 	b.do("STOP SLAVE", "CHANGE MASTER TO MASTER_SSL_VERIFY_SERVER_CERT = 1, MASTER_SSL_CA = '"+dir+"/cert.pem'", "START SLAVE")
-	b.await("the certificate is refused", func() bool { return strings.Contains(text(b.look()), "SSL") })
+	b.await("the certificate is refused", func() bool { return strings.Contains(text(b.check()), "SSL") })
 	must(t, b.Follow(b.ctx(), a.peer, true))
-	must(t, a.Pair(a.ctx(), b.peer))
+	must(t, a.EnableSync(a.ctx(), b.peer))
 }
 
 // Since 11.4 the password proves a server's automatic certificate.
@@ -70,8 +70,8 @@ func TestAReplicaVerifiesAnAutomaticCertificate(t *testing.T) {
 		}
 	}
 	verifies(b)
-	must(t, a.Close(a.ctx(), false))
-	_, err := b.Complete(b.ctx())
-	must(t, errors.Join(err, b.Open(b.ctx(), false), a.Follow(a.ctx(), b.peer, true)))
+	must(t, a.Demote(a.ctx(), false))
+	_, err := b.CatchUp(b.ctx())
+	must(t, errors.Join(err, b.Promote(b.ctx(), false), a.Follow(a.ctx(), b.peer, true)))
 	verifies(a)
 }

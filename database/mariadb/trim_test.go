@@ -19,7 +19,7 @@ func (n *node) takeKept() string {
 	var all []byte
 	files, _ := filepath.Glob(n.o.Data + "-extra-*.binlog")
 	for _, file := range files {
-		if status := text(n.look()); !strings.Contains(status, file) {
+		if status := text(n.check()); !strings.Contains(status, file) {
 			n.t.Errorf("the status doesn't name %s: %s", file, status)
 		}
 		out, err := exec.Command("mariadb-binlog", "--no-defaults", "--verbose", file).CombinedOutput()
@@ -39,7 +39,7 @@ func TestWhatACrashCutsIsKept(t *testing.T) {
 	t.Parallel()
 	logs := t.TempDir()
 	a := newNode(t, "a", 1, "--log-bin="+logs+"/bin", "--max-binlog-size=4096")
-	must(t, a.Start(a.ctx(), database.Writer))
+	must(t, a.Start(a.ctx(), database.Primary))
 	for round, row := range []struct {
 		name, format string
 		forked       bool
@@ -51,14 +51,14 @@ func TestWhatACrashCutsIsKept(t *testing.T) {
 		{"only heartbeats, as statements", "MIXED", false, nil},
 	} {
 		a.do("SET GLOBAL binlog_format = " + row.format)
-		must(t, a.Open(a.ctx(), false))
+		must(t, a.Promote(a.ctx(), false))
 		a.do(fmt.Sprintf("INSERT INTO shop.orders VALUES (%d, 'acknowledged')", round))
 		fork := a.get("SELECT @@gtid_binlog_pos")
 		for n := range uint64(5) {
 			_, err := a.CommitHeartbeat(a.ctx(), dbstate.Heartbeat{Data: "shop", Number: n})
 			must(t, err)
 		}
-		must(t, a.Open(a.ctx(), true))
+		must(t, a.Promote(a.ctx(), true))
 		for i, who := range row.waiting {
 			go a.client("app").Exec(fmt.Sprintf("INSERT INTO shop.orders VALUES (%d, %s)", 100+i, who))
 			a.await("its commit is in the log's file", func() bool { return isLogged(logs, strings.Fields(who)[0]) })

@@ -117,7 +117,7 @@ func (db *connections) hasStaleWriteBlock(f facts) bool {
 }
 
 func (db *connections) writeBlockProblems(f facts) []dbstate.Problem {
-	p := dbstate.Problem{Code: problem.BeingMended, Mendable: true}
+	p := dbstate.Problem{Code: problem.BeingFixed, Fixable: true}
 	switch {
 	case db.needsWriteBlock(f):
 		p.Text = "administrators can write to this replica; solevip makes their sessions read-only"

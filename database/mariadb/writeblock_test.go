@@ -93,7 +93,7 @@ func TestAdministratorsCannotWriteToAReplica(t *testing.T) {
 	t.Log("a promotion leaves no session read-only, and lets a dump finish")
 	idle, dump := b.login("owner"), b.login("root")
 	must(t, run(dump, "START TRANSACTION WITH CONSISTENT SNAPSHOT", "SELECT SLEEP(2)"))
-	must(t, a.Close(a.ctx(), true))
+	must(t, a.Demote(a.ctx(), true))
 	a.refusesAdministrators()
 	b.takeOver()
 	if run(idle, "DO 1") == nil {
@@ -115,9 +115,9 @@ func TestAdministratorsCannotWriteToAReplica(t *testing.T) {
 func TestADemotionThatIsUndoneLeavesNoBlock(t *testing.T) {
 	tier.Lab(t)
 	a, _ := newPair(t)
-	must(t, a.Close(a.ctx(), true))
+	must(t, a.Demote(a.ctx(), true))
 	early := a.login("root")
-	must(t, a.Reopen(a.ctx()))
+	must(t, a.UndoDemote(a.ctx()))
 	if run(early, "DO 1") == nil {
 		t.Error("a read-only session is still connected")
 	}
@@ -139,7 +139,7 @@ func TestASessionThatConnectsWhileTheBlockIsLiftedCanWrite(t *testing.T) {
 func TestTheWriteBlockIsRestored(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t)
-	life := b.look().Life
+	runID := b.check().RunID
 	for _, change := range []string{
 		"SET GLOBAL tx_read_only = OFF, init_connect = '', init_slave = ''",
 		"SET GLOBAL tx_read_only = OFF",
@@ -147,24 +147,24 @@ func TestTheWriteBlockIsRestored(t *testing.T) {
 		"SET GLOBAL init_slave = 'DO 2'",
 	} {
 		b.do(change)
-		if p := b.problem("administrators can write"); !p.Mendable || p.Warns || p.Breaks {
+		if p := b.problem("administrators can write"); !p.Fixable || p.Warns || p.Breaks {
 			t.Errorf("%s: %+v", change, p)
 		}
-		must(t, b.Mend(b.ctx()))
+		must(t, b.Fix(b.ctx()))
 		b.refusesAdministrators()
 		a.do(newOrder())
 		a.replicatesTo(b)
 	}
-	if b.look().Life != life {
+	if b.check().RunID != runID {
 		t.Error("the standby has lost its relay log")
 	}
 
 	t.Log("a replica that has restarted gets it before it replicates again")
-	must(t, a.Unpair(a.ctx()))
+	must(t, a.DisableSync(a.ctx()))
 	must(t, b.Kill(b.ctx()))
 	must(t, b.Start(b.ctx(), database.Replica))
 	b.do("SET GLOBAL init_connect = 'DO 1', init_slave = 'DO 2'")
-	must(t, b.Mend(b.ctx()))
+	must(t, b.Fix(b.ctx()))
 	b.refusesAdministrators()
 	b.detach(false)
 	if got := b.get("SELECT CONCAT_WS(', ', @@global.init_connect, @@global.init_slave)"); got != "DO 1, DO 2" {
@@ -178,7 +178,7 @@ func TestAPromotionLiftsABlockWhoseStatementsWereReplaced(t *testing.T) {
 	a, b := newPair(t)
 	b.awaitSound()
 	b.do("SET GLOBAL init_connect = 'DO 1', init_slave = 'DO 2'")
-	must(t, a.Close(a.ctx(), true))
+	must(t, a.Demote(a.ctx(), true))
 	b.takeOver()
 	must(t, run(b.login("app"), newOrder()))
 	must(t, run(b.login("root"), newOrder()))
@@ -213,18 +213,18 @@ func TestToolsWorkOnAReplica(t *testing.T) {
 	a.replicatesTo(b)
 
 	t.Log("the first start of a new version leaves root to mariadb-upgrade")
-	must(t, a.Unpair(a.ctx()))
+	must(t, a.DisableSync(a.ctx()))
 	must(t, b.Kill(b.ctx()))
 	for name := range readUpgradeNotes(b.o.Data) {
 		must(t, os.WriteFile(b.o.Data+"/"+name, []byte("10.6.1-MariaDB"), 0o644))
 	}
 	must(t, b.Start(b.ctx(), database.Replica))
 	must(t, b.Follow(b.ctx(), a.peer, true))
-	if p := b.problem("until its system tables are upgraded"); p.Code != problem.WritableReplica || p.Mendable {
+	if p := b.problem("until its system tables are upgraded"); p.Code != problem.WritableReplica || p.Fixable {
 		t.Errorf("%+v", p)
 	}
 	b.tool("mariadb-upgrade", "--skip-write-binlog")
-	must(t, b.Mend(b.ctx()))
+	must(t, b.Fix(b.ctx()))
 	b.refusesAdministrators()
 	a.do(newOrder())
 	a.replicatesTo(b)
@@ -235,23 +235,23 @@ func TestAnOperatorRestartsTheApplier(t *testing.T) {
 	for _, workers := range []string{"0", "2"} {
 		t.Run(workers+" workers", func(t *testing.T) {
 			a, b := newPair(t, "--slave-parallel-threads="+workers)
-			life := b.look().Life
+			runID := b.check().RunID
 			b.do("STOP SLAVE SQL_THREAD")
-			if replay := b.look().Replay; !replay.Paused || replay.Refused {
+			if replay := b.check().Replay; !replay.Paused || replay.Refused {
 				t.Errorf("a clean stop: %+v", replay)
 			}
 			must(t, run(b.login("root"), "START SLAVE SQL_THREAD"))
 			a.do(newOrder())
 			if workers != "0" {
-				b.await("the workers are refused", func() bool { return b.look().Replay.Refused })
-				if s := b.look(); s.Replay.Paused || len(s.Problems) != 1 || s.Problems[0].Breaks {
+				b.await("the workers are refused", func() bool { return b.check().Replay.Refused })
+				if s := b.check(); s.Replay.Paused || len(s.Problems) != 1 || s.Problems[0].Breaks {
 					t.Errorf("refused workers: %+v", s)
 				}
-				must(t, b.Mend(b.ctx()))
+				must(t, b.Fix(b.ctx()))
 			}
 			a.replicatesTo(b)
 			b.refusesAdministrators()
-			if b.look().Life != life {
+			if b.check().RunID != runID {
 				t.Error("the standby has lost its relay log")
 			}
 

@@ -25,7 +25,7 @@ func TestContract(t *testing.T) {
 		},
 		Lab: []string{
 			"Follow replicates, and may be repeated",
-			"Pair lets no other replica end a commit",
+			"EnableSync lets no other replica end a commit",
 		},
 	})
 }

@@ -16,7 +16,7 @@ func TestACopyOnANewDiskStartsReadOnlyAndReplicates(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	primary, standby := newServer(t, ""), newNode(t, "gtid_mode = OFF\nenforce_gtid_consistency = OFF")
-	must(t, primary.Open(primary.ctx, false))
+	must(t, primary.Promote(primary.ctx, false))
 	must(t, os.Mkdir(standby.o.Data, 0o700))
 	var data bytes.Buffer
 	must(t, primary.Send(primary.ctx, &data))
@@ -41,7 +41,7 @@ func TestACopyThatDoesNotStartIsExplained(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	primary, standby := newServer(t, ""), newServer(t, "log_error = DIR/errors.log")
-	must(t, primary.Open(primary.ctx, false))
+	must(t, primary.Promote(primary.ctx, false))
 	var stream bytes.Buffer
 	must(t, primary.Send(primary.ctx, &stream))
 	var h header

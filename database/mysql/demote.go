@@ -15,10 +15,10 @@ var errWaits = errors.New("commits are waiting for a semi-sync acknowledgement, 
 // heartbeatGrace is how long a demotion waits for the standby to acknowledge a heartbeat.
 const heartbeatGrace = 100 * time.Millisecond
 
-// Close must kill a server on which a client's commit waits in vain: super_read_only waits for
+// Demote must kill a server on which a client's commit waits in vain: super_read_only waits for
 // that commit, and KILL only disconnects its client.
-func (r *role) Close(ctx context.Context, patient bool) error {
-	return r.host.CloseOrKill(ctx, patient, r.demoteGracefully)
+func (r *role) Demote(ctx context.Context, patient bool) error {
+	return r.host.DemoteOrKill(ctx, patient, r.demoteGracefully)
 }
 
 func (r *role) demoteGracefully(ctx context.Context, patient bool) error {
@@ -46,7 +46,7 @@ func (r *role) demoteGracefully(ctx context.Context, patient bool) error {
 	})
 }
 
-// beginDemotion records the process for [role.Reopen], and releases a waiting heartbeat.
+// beginDemotion records the process for [role.UndoDemote], and releases a waiting heartbeat.
 func (r *role) beginDemotion(ctx context.Context, c session, f facts) (facts, error) {
 	if !f.on("read_only") {
 		r.mu.Lock()
@@ -77,7 +77,7 @@ func (r *role) disconnectClients(ctx context.Context, c session, f facts) error 
 // PrepareStop demotes or kills the server, because an orderly stop acknowledges waiting commits.
 // Clients stay locked out until the next start, even if the daemon promotes the server before that.
 func (r *role) PrepareStop(ctx context.Context) error {
-	return r.host.CloseOrKill(ctx, false, func(ctx context.Context, patient bool) error {
+	return r.host.DemoteOrKill(ctx, false, func(ctx context.Context, patient bool) error {
 		// Demote first: offline_mode also disconnects the standby, which commits may need.
 		if err := r.demoteGracefully(ctx, patient); err != nil {
 			return err
@@ -89,7 +89,7 @@ func (r *role) PrepareStop(ctx context.Context) error {
 	})
 }
 
-func (r *role) Reopen(ctx context.Context) error {
+func (r *role) UndoDemote(ctx context.Context) error {
 	return r.db.with(ctx, func(c session, f facts) error {
 		r.mu.Lock()
 		demoted := r.demoted

@@ -32,7 +32,7 @@ func TestTakeOverFromAFrozenPrimary(t *testing.T) {
 	must(t, err)
 	unreachable := dbstate.Peer{Node: "db0", Address: netip.AddrPortFrom(b.peer.Address.Addr(), port)}
 	third.Expect(dbstate.Expected{Unfenced: true, Members: []dbstate.Peer{a.peer, b.peer}})
-	if third.Follow(third.ctx, unreachable, true) == nil || third.look().Acknowledges {
+	if third.Follow(third.ctx, unreachable, true) == nil || third.check().Acknowledges {
 		t.Fatal("it still acknowledges its previous source")
 	}
 	third.do("SET GLOBAL rpl_semi_sync_replica_enabled = ON")
@@ -50,7 +50,7 @@ func TestTakeOverFromAFrozenPrimary(t *testing.T) {
 	}
 	uuid, _ := a.files.uuid()
 	for offset, want := range []bool{false, true, true} {
-		if errant := fmt.Sprintf("%s:%d-999", uuid, lastOf(fork, uuid)+uint64(offset)); third.IsTail(database.Extra{Positions: errant}, fork) != want {
+		if errant := fmt.Sprintf("%s:%d-999", uuid, lastOf(fork, uuid)+uint64(offset)); third.IsTail(database.Errant{Positions: errant}, fork) != want {
 			t.Errorf("%s is a tail after %s: want %v", errant, fork, want)
 		}
 	}

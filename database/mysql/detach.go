@@ -26,7 +26,7 @@ func (i *installer) Detach(ctx context.Context, primary bool) (steps []database.
 		steps = append(steps, database.Step{Text: "turn semi-synchronous replication off: commits no longer wait for a replica", Do: i.endSemiSync})
 	}
 	if primary && f.on("read_only") {
-		steps = append(steps, database.OpenStep(i.server))
+		steps = append(steps, database.PromoteStep(i.server))
 	}
 	err = i.db.with(ctx, func(c session, _ facts) error {
 		persisted, err := c.persisted(ctx)

@@ -54,7 +54,7 @@ func (n *node) restartsAs(writable bool) {
 	n.t.Helper()
 	must(n.t, n.Kill(n.ctx))
 	must(n.t, tool.Control(n.ctx, n.o.Control, "start"))
-	if s := n.look(); s.Writable != writable || s.Waits {
+	if s := n.check(); s.Writable != writable || s.Waits {
 		n.t.Fatalf("%s after a restart: %+v", n.peer.Node, s)
 	}
 }

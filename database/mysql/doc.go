@@ -14,7 +14,7 @@
 //   - A replica follows a source without complaint when it has transactions that the source lacks.
 //     So it never starts to replicate by itself, and [Server.Follow] compares GTIDs first.
 //   - relay_log_recovery discards the relay log at a start, with commits that were acknowledged.
-//     So [Server.Mend] turns it off.
+//     So [Server.Fix] turns it off.
 //   - Any replica that asks for it may acknowledge commits. So [Server.Upkeep] evicts all but the
 //     standby, which is identified by querying its server at its configured address.
 package mysql

@@ -31,7 +31,7 @@ func newEncryptingReplica(t *testing.T) (a, b *node) {
 	tier.Long(t)
 	t.Parallel()
 	a, b = newServer(t, ""), newEncrypting(t)
-	must(t, a.Open(a.ctx, false))
+	must(t, a.Promote(a.ctx, false))
 	must(t, b.Follow(b.ctx, a.peer, false))
 	for range 300 {
 		a.do("INSERT INTO shop.orders SELECT COUNT(*), '' FROM shop.orders")
@@ -95,7 +95,7 @@ func TestARebuildOfAStoppedServerKeepsItsKeyring(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	a, b := newEncrypting(t), newEncrypting(t)
-	must(t, a.Open(a.ctx, false))
+	must(t, a.Promote(a.ctx, false))
 	a.do("CREATE TABLE shop.cards (card INT PRIMARY KEY) ENCRYPTION = 'Y'", "INSERT INTO shop.cards VALUES (7)")
 	var stream bytes.Buffer
 	must(t, a.Send(a.ctx, &stream))
@@ -116,15 +116,15 @@ func TestAnEncryptedLogIsChecked(t *testing.T) {
 	b.do("STOP REPLICA", "SET GLOBAL super_read_only = OFF", "ANALYZE TABLE shop.orders", "FLUSH PRIVILEGES")
 	must(t, b.Follow(b.ctx, a.peer, false))
 	isSkip := func(p dbstate.Problem) bool { return strings.Contains(p.Text, "skipped by hand") }
-	b.look() // the search begins here
+	b.check() // the search begins here
 	a.do("SET binlog_transaction_compression = ON", "UPDATE shop.orders SET id = id + 1000 WHERE id > 1")
 	b.await("it has applied that", func() bool { return b.get("SELECT MAX(id) FROM shop.orders") == "1299" })
-	if slices.ContainsFunc(b.look().Problems, isSkip) {
+	if slices.ContainsFunc(b.check().Problems, isSkip) {
 		t.Error("a skip is reported without one")
 	}
 	b.do("SET GLOBAL super_read_only = OFF", "SET gtid_next = '"+a.get("@@server_uuid")+":100000'", "BEGIN", "COMMIT",
 		"SET gtid_next = AUTOMATIC")
-	b.await("the skip is reported", func() bool { return slices.ContainsFunc(b.look().Problems, isSkip) })
+	b.await("the skip is reported", func() bool { return slices.ContainsFunc(b.check().Problems, isSkip) })
 	a.do("SET gtid_next = '"+a.get("@@server_uuid")+":100000'", "BEGIN", "COMMIT", "SET gtid_next = AUTOMATIC")
 
 	b.do("STOP REPLICA", "SET GLOBAL super_read_only = OFF", "DELETE FROM shop.orders WHERE id = 1")
@@ -139,7 +139,7 @@ func TestEventsInOtherCharacterSets(t *testing.T) {
 		a.do(e.Create(definer)...)
 	}
 	must(t, a.Upkeep(a.ctx, dbstate.RecordEvents))
-	must(t, a.Close(a.ctx, true))
+	must(t, a.Demote(a.ctx, true))
 	b.takeOver()
 	for _, e := range drivertest.ForeignEvents {
 		b.await(e.Name+" is enabled", func() bool { return b.get(e.Enabled(definer)) == "1" })

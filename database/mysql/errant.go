@@ -162,7 +162,7 @@ func (p *probe) errantProblems(f facts) (unsure string, problems []dbstate.Probl
 	case last.copy == f.copy && last.errant != "" && !last.harmless:
 		p.refresh(&p.comparing, "compare", recompareEvery, p.errant.recompare)
 		return "", []dbstate.Problem{{
-			Code:   problem.ExtraTransactions,
+			Code:   problem.ErrantTransactions,
 			Text:   "the replica has errant transactions: " + last.errant,
 			Remedy: "save any that you need, then discard them with solevip db rebuild; to list them", Verb: "extra", Breaks: true,
 		}}
@@ -205,8 +205,8 @@ func (e *errantCheck) recompare(ctx context.Context) error {
 const errantWords = 150
 
 // describeErrant summarizes errant transactions, and saves them in full beside the data directory.
-func (d dataDir) describeErrant(ctx context.Context, c session, set string) *database.Extra {
-	out := &database.Extra{Positions: set}
+func (d dataDir) describeErrant(ctx context.Context, c session, set string) *database.Errant {
+	out := &database.Errant{Positions: set}
 	logs, _ := c.logsWith(ctx, set)
 	if slices.ContainsFunc(logs, func(path string) bool { return logfile.IsEncrypted(d.o.Data, path) }) {
 		out.Detail = mysqlbase.EncryptedLog("mysqlbinlog", "--to-last-log --include-gtids="+set, filepath.Base(logs[0]))
@@ -231,7 +231,7 @@ func (d dataDir) describeErrant(ctx context.Context, c session, set string) *dat
 	}
 	out.Rows, out.Detail = private.New(text), "saved in full in "+path
 	if all, counted := parseSet(set); counted { // a set with tags can't be counted
-		out.Detail = database.DescribeExtra(int(all.size()), tables) + "; " + out.Detail
+		out.Detail = database.DescribeErrant(int(all.size()), tables) + "; " + out.Detail
 	}
 	return out
 }

@@ -124,7 +124,7 @@ func (r *replicas) evictionProblems() []dbstate.Problem {
 		return nil
 	}
 	return []dbstate.Problem{{
-		Code:   problem.Stranger,
+		Code:   problem.ForeignReplica,
 		Text:   r.evicted.String() + " acknowledged commits but is not the synchronous standby, and was disconnected",
 		Remedy: "on that replica: SET PERSIST rpl_semi_sync_replica_enabled = OFF; START REPLICA. A clone of a member also needs its own server_uuid and server_id",
 		Warns:  true,

@@ -24,20 +24,20 @@ import (
 func TestFailover(t *testing.T) {
 	tier.Lab(t)
 	a, b, l := newPair(t, "log_bin = DIR/logs/bin")
-	incarnation := b.look().Life
+	incarnation := b.check().RunID
 	b.do("STOP REPLICA SQL_THREAD")
 	must(t, <-a.order(1))
 	l.from.Store(0)
 	waiting := a.order(424242)
-	a.await("the silent standby doesn't count", func() bool { s := a.look(); return s.Waiting > 0 && len(s.Answering) == 0 })
-	must(t, a.Close(a.ctx, false))
+	a.await("the silent standby doesn't count", func() bool { s := a.check(); return s.Waiting > 0 && len(s.Answering) == 0 })
+	must(t, a.Demote(a.ctx, false))
 	if <-waiting == nil {
 		t.Fatal("a commit was acknowledged that the standby lacks")
 	}
-	fails(t, b.Open(b.ctx, false), "still replicating")
+	fails(t, b.Promote(b.ctx, false), "still replicating")
 	b.do("STOP REPLICA")
-	fails(t, b.Open(b.ctx, false), "hasn't applied")
-	if b.look().Life != incarnation {
+	fails(t, b.Promote(b.ctx, false), "hasn't applied")
+	if b.check().RunID != incarnation {
 		t.Error("the life has changed, though the relay log is there")
 	}
 	fork := b.takeOver()
@@ -58,7 +58,7 @@ func TestFailover(t *testing.T) {
 
 	// Now the cut hits a commit that didn't wait. Its row stays, and that must be noticed.
 	fork = a.takeOver()
-	must(t, b.Unpair(b.ctx))
+	must(t, b.DisableSync(b.ctx))
 	must(t, <-b.order(2))
 	b.do("FLUSH LOCAL ENGINE LOGS")
 	must(t, b.Kill(b.ctx))
@@ -116,7 +116,7 @@ func TestHalfReceivedTransaction(t *testing.T) {
 func TestWaits(t *testing.T) {
 	tier.Lab(t)
 	a, b, l := newPair(t, "")
-	if got := a.look().Answering; len(got) != 1 || !got[0].IsLoopback() {
+	if got := a.check().Answering; len(got) != 1 || !got[0].IsLoopback() {
 		t.Errorf("answering: %v", got)
 	}
 
@@ -124,17 +124,17 @@ func TestWaits(t *testing.T) {
 	l.to.Store(0)
 	waiting := a.order(1)
 	b.await("it has the commit", func() bool { return b.orders() == "1" })
-	incarnation := b.look().Life
+	incarnation := b.check().RunID
 	b.do("STOP REPLICA")
 	must(t, b.Follow(b.ctx, a.peer, true))
-	a.await("the commit ends", func() bool { a.look(); return len(waiting) > 0 })
+	a.await("the commit ends", func() bool { a.check(); return len(waiting) > 0 })
 	must(t, <-waiting)
 
 	t.Log("all that deletes the relay log changes the life")
 	for _, statement := range []string{"DO 1", "CHANGE REPLICATION SOURCE TO SOURCE_CONNECT_RETRY = 2", "RESET REPLICA"} {
 		b.do("STOP REPLICA", statement)
 		before := incarnation
-		if incarnation = b.look().Life; incarnation == before {
+		if incarnation = b.check().RunID; incarnation == before {
 			t.Errorf("the same life after %s", statement)
 		}
 	}
@@ -142,17 +142,17 @@ func TestWaits(t *testing.T) {
 	t.Log("a CREATE USER that blocks all logins can be released")
 	waiting = a.send("root", "CREATE USER late")
 	a.await("the status says so", func() bool {
-		s := a.Look(a.ctx)
+		s := a.Check(a.ctx)
 		owned, err := mysqlbase.Once(a.ctx, a.host.Pulse, selectVariables("gtid_owned"))
 		must(t, err)
 		return owned["gtid_owned"] != "" && s.Up && len(s.Answering) == 0 && strings.Contains(fmt.Sprint(s.Problems), "blocks all logins")
 	})
-	for limit := range 50 { // a Look that runs out of time must not cost the connection
+	for limit := range 50 { // a Check that runs out of time must not cost the connection
 		ctx, cancel := context.WithTimeout(a.ctx, time.Duration(limit)*20*time.Microsecond)
-		a.Look(ctx)
+		a.Check(ctx)
 		cancel()
 	}
-	must(t, a.Unpair(a.ctx))
+	must(t, a.DisableSync(a.ctx))
 	must(t, <-waiting)
 
 	t.Log("a server that is about to stop acknowledges nothing that waits")
@@ -170,18 +170,18 @@ func TestWaits(t *testing.T) {
 	t.Log("and stays closed to clients, even if it is opened again")
 	b.takeOver()
 	must(t, b.PrepareStop(b.ctx))
-	must(t, b.Open(b.ctx, true))
+	must(t, b.Promote(b.ctx, true))
 	fails(t, <-b.order(4), "offline mode")
 }
 
 func TestSwitchover(t *testing.T) {
 	tier.Lab(t)
 	a, b, _ := newPair(t, "")
-	must(t, a.Close(a.ctx, true))
+	must(t, a.Demote(a.ctx, true))
 	fails(t, <-a.send("root", "INSERT INTO shop.orders VALUES (1, '')"), "read-only")
 	a.do("SET GLOBAL event_scheduler = OFF")
 	a.replication.recordEvents(a.ctx) // refused in the middle of its transaction, which must not stay open
-	must(t, a.Reopen(a.ctx))
+	must(t, a.UndoDemote(a.ctx))
 	must(t, <-a.order(1))
 
 	slow := a.send("app", "UPDATE shop.orders SET note = SLEEP(3600)")
@@ -190,29 +190,29 @@ func TestSwitchover(t *testing.T) {
 	})
 	brief, cancel := context.WithTimeout(a.ctx, 2500*time.Millisecond)
 	defer cancel()
-	if a.Close(brief, true) == nil || len(slow) > 0 {
+	if a.Demote(brief, true) == nil || len(slow) > 0 {
 		t.Fatal("a patient close has ended a write")
 	}
-	must(t, a.Reopen(a.ctx))
+	must(t, a.UndoDemote(a.ctx))
 	must(t, <-a.order(2))
-	must(t, a.Close(a.ctx, false))
+	must(t, a.Demote(a.ctx, false))
 	if <-slow == nil {
 		t.Error("the write was not ended")
 	}
 
-	must(t, a.Reopen(a.ctx))
+	must(t, a.UndoDemote(a.ctx))
 	a.do("SET GLOBAL event_scheduler = ON", "CREATE TABLE shop.ticks (server CHAR(36))",
 		"CREATE DEFINER = app@localhost EVENT shop.tick ON SCHEDULE EVERY 1 SECOND DO INSERT INTO shop.ticks VALUES (@@server_uuid)")
-	a.await("the event is noted", func() bool { a.look(); return a.get("SELECT COUNT(*) FROM solevip.event") == "2" })
+	a.await("the event is noted", func() bool { a.check(); return a.get("SELECT COUNT(*) FROM solevip.event") == "2" })
 	for _, n := range [][2]*node{{b, a}, {a, b}} {
 		next, former := n[0], n[1]
-		must(t, former.Close(former.ctx, true))
+		must(t, former.Demote(former.ctx, true))
 		next.takeOver()
 		next.has("1,2")
 		next.do("DELETE FROM shop.ticks")
 		next.pairWith(former)
 		next.await("the event runs here", func() bool { return next.get("SELECT COUNT(*) FROM shop.ticks WHERE server = @@server_uuid") != "0" })
-		fails(t, former.Reopen(former.ctx), "became a replica")
+		fails(t, former.UndoDemote(former.ctx), "became a replica")
 	}
 }
 
@@ -221,7 +221,7 @@ func TestProblems(t *testing.T) {
 	tier.Lab(t)
 	a, b, _ := newPair(t, "")
 	found := func(n *node) []dbstate.Problem {
-		return slices.DeleteFunc(n.look().Problems, func(p dbstate.Problem) bool { return strings.Contains(p.Text, "nearly full") })
+		return slices.DeleteFunc(n.check().Problems, func(p dbstate.Problem) bool { return strings.Contains(p.Text, "nearly full") })
 	}
 	for _, row := range []struct {
 		on          *node
@@ -239,8 +239,8 @@ func TestProblems(t *testing.T) {
 	} {
 		row.on.do("SET GLOBAL " + row.name + " = " + row.value)
 		p := found(row.on)
-		if len(p) != 1 || !strings.Contains(p[0].Text, row.name) || a.look().Waits != row.waits {
-			t.Fatalf("%s: %+v", row.name, row.on.look())
+		if len(p) != 1 || !strings.Contains(p[0].Text, row.name) || a.check().Waits != row.waits {
+			t.Fatalf("%s: %+v", row.name, row.on.check())
 		}
 		row.on.do(p[0].Remedy)
 	}
@@ -258,9 +258,9 @@ func TestProblems(t *testing.T) {
 
 	b.do("SET GLOBAL super_read_only = OFF", "SET sql_log_bin = 0", "INSERT INTO shop.orders VALUES (424242, '')", "SET sql_log_bin = 1")
 	must(t, <-a.order(424242))
-	_, err = b.Complete(b.ctx)
+	_, err = b.CatchUp(b.ctx)
 	fails(t, err, "error 1062 (Duplicate entry) on table shop.orders")
-	if public := fmt.Sprintf("%v %+v", err, b.look()); strings.Contains(public, "'424242'") {
+	if public := fmt.Sprintf("%v %+v", err, b.check()); strings.Contains(public, "'424242'") {
 		t.Errorf("everybody reads: %s", public)
 	}
 	for _, message := range []private.Text{private.Of(err), b.problem("Duplicate entry").Private} {
@@ -279,7 +279,7 @@ func TestRebuild(t *testing.T) {
 	err := b.Follow(b.ctx, a.peer, true)
 	tellsRoot(t, err, "INSERT INTO `shop`.`orders` SET @1=77 @2='by hand'")
 	t.Log(err)
-	must(t, a.Unpair(a.ctx))
+	must(t, a.DisableSync(a.ctx))
 	must(t, <-a.order(1))
 	var stream bytes.Buffer
 	must(t, a.Send(a.ctx, &stream))
@@ -290,14 +290,14 @@ func TestRebuild(t *testing.T) {
 	must(t, b.Kill(b.ctx))
 	must(t, os.Remove(b.o.Data+"/mysql.ibd")) // it can't even start any more
 	must(t, b.Replace(b.ctx, &stream))
-	if b.look().Writable {
+	if b.check().Writable {
 		t.Error("the copy takes writes")
 	}
-	if kept, _ := filepath.Glob(b.dir + "/logs/*-extra-*/bin.000001"); len(kept) != 1 || !strings.Contains(fmt.Sprint(b.look().Problems), filepath.Dir(kept[0])) {
-		t.Errorf("the old logs are in %v; the status says: %v", kept, b.look().Problems)
+	if kept, _ := filepath.Glob(b.dir + "/logs/*-extra-*/bin.000001"); len(kept) != 1 || !strings.Contains(fmt.Sprint(b.check().Problems), filepath.Dir(kept[0])) {
+		t.Errorf("the old logs are in %v; the status says: %v", kept, b.check().Problems)
 	}
-	if kept, _ := filepath.Glob(b.files.keptPath("*/shop/orders.ibd")); len(kept) != 1 || !strings.Contains(fmt.Sprint(b.look().Problems), "old data") {
-		t.Errorf("the old data are in %v; the status says: %v", kept, b.look().Problems)
+	if kept, _ := filepath.Glob(b.files.keptPath("*/shop/orders.ibd")); len(kept) != 1 || !strings.Contains(fmt.Sprint(b.check().Problems), "old data") {
+		t.Errorf("the old data are in %v; the status says: %v", kept, b.check().Problems)
 	}
 	must(t, <-a.order(2))
 	a.pairWith(b)

@@ -11,23 +11,23 @@ import (
 	"github.com/solevip/solevip/database/local"
 )
 
-// Mend evicts foreign replicas first, because they may acknowledge commits meanwhile.
-func (r *replication) Mend(ctx context.Context) error {
+// Fix evicts foreign replicas first, because they may acknowledge commits meanwhile.
+func (r *replication) Fix(ctx context.Context) error {
 	if temporary, missed := r.files.missedShutdown(); missed {
 		return temporary.Signal(syscall.SIGTERM)
 	}
 	return r.db.with(ctx, func(c session, f facts) error {
 		err := errors.Join(r.evictForeign(ctx, c, f), c.fixRelayRecovery(ctx, f), r.db.fixCertificate(ctx, c, f))
 		for _, setting := range rules {
-			if p, broken := setting.check(f); broken && p.Mendable {
+			if p, broken := setting.check(f); broken && p.Fixable {
 				err = errors.Join(err, c.Exec(ctx, setting.statement()))
 			}
 		}
-		outdated, unfixed := r.host.MendAccount(ctx, c.Session)
+		outdated, unfixed := r.host.FixAccount(ctx, c.Session)
 		if f.isReplica() {
 			err = errors.Join(err, r.fixReplica(ctx, c, f, outdated))
 		}
-		return errors.Join(err, unfixed, r.relaySync.Mend(ctx, func() error { return r.fixRelaySync(ctx, c, f) }))
+		return errors.Join(err, unfixed, r.relaySync.Fix(ctx, func() error { return r.fixRelaySync(ctx, c, f) }))
 	})
 }
 

@@ -24,7 +24,7 @@ func (r *replication) Follow(ctx context.Context, primary dbstate.Peer, standby 
 			return err
 		}
 		if !f.on("read_only") {
-			if err := r.role.Close(ctx, false); err != nil {
+			if err := r.role.Demote(ctx, false); err != nil {
 				return err
 			}
 		}
@@ -83,7 +83,7 @@ func (r *replication) Follow(ctx context.Context, primary dbstate.Peer, standby 
 // connect by itself. One that acknowledges to the primary stays, because commits may be waiting for
 // it.
 func (c session) stopIfErrant(ctx context.Context, f facts, primary dbstate.Peer, refusal error) error {
-	_, errant := errors.AsType[*database.Extra](refusal)
+	_, errant := errors.AsType[*database.Errant](refusal)
 	connected := f.source() == primary.Address && f.replica["replica_io_running"] == "Yes"
 	if !errant || f.replica == nil || connected && f.on("rpl_semi_sync_replica_enabled") {
 		return refusal

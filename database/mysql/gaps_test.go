@@ -15,7 +15,7 @@ import (
 )
 
 func (n *node) reports(code problem.Code) bool {
-	return slices.ContainsFunc(n.look().Problems, func(p dbstate.Problem) bool { return p.Code == code })
+	return slices.ContainsFunc(n.check().Problems, func(p dbstate.Problem) bool { return p.Code == code })
 }
 
 func TestDefaultDumpIsAGap(t *testing.T) {
@@ -23,7 +23,7 @@ func TestDefaultDumpIsAGap(t *testing.T) {
 	a, b, l := newPair(t, "")
 	a.expect(b, l)
 	other := newServer(t, "")
-	must(t, other.Open(other.ctx, false))
+	must(t, other.Promote(other.ctx, false))
 	reset := "RESET BINARY LOGS AND GTIDS" // it shares the template's GTIDs with the pair
 	if other.probe.lastFacts().before(8, 2) {
 		reset = "RESET MASTER"
@@ -31,9 +31,9 @@ func TestDefaultDumpIsAGap(t *testing.T) {
 	other.do(reset, "CREATE DATABASE crm", "CREATE TABLE crm.c (id INT PRIMARY KEY)", "INSERT INTO crm.c VALUES (1)")
 
 	a.do("INSERT INTO shop.orders VALUES (1, '')", "FLUSH BINARY LOGS", "INSERT INTO shop.orders VALUES (2, '')", "PURGE BINARY LOGS BEFORE '2100-01-01'")
-	b.await("it has read gtid_purged", func() bool { b.look(); return b.probe.purged.Last() != nil })
+	b.await("it has read gtid_purged", func() bool { b.check(); return b.probe.purged.Last() != nil })
 	if a.reports(problem.WritesLeftOut) || b.reports(problem.LogBypassed) {
-		t.Fatalf("a purge counts as a gap: %+v, %+v", a.look(), b.look())
+		t.Fatalf("a purge counts as a gap: %+v, %+v", a.check(), b.check())
 	}
 
 	const load = `mysqldump --no-defaults -u root -S "$0" --databases crm | mysql --no-defaults -u root -S "$1"`
@@ -52,7 +52,7 @@ func TestDefaultDumpIsAGap(t *testing.T) {
 func TestSurveyFindsAndForgets(t *testing.T) {
 	tier.Long(t)
 	a := newServer(t, "")
-	must(t, a.Open(a.ctx, false))
+	must(t, a.Promote(a.ctx, false))
 	a.do("CREATE TABLE shop.old (n INT) ENGINE = MyISAM")
 	free, _, err := local.Free(a.dir)
 	must(t, err)

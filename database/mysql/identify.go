@@ -82,7 +82,7 @@ func (r *replicas) expect(e dbstate.Expected) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(e.MayAcknowledge) > 0 { // the others may be rebuilt before they are nominated
-		maps.DeleteFunc(r.known, func(m dbstate.Peer, _ identity) bool { return m != e.Partner && !slices.Contains(e.MayAcknowledge, m) })
+		maps.DeleteFunc(r.known, func(m dbstate.Peer, _ identity) bool { return m != e.Standby && !slices.Contains(e.MayAcknowledge, m) })
 	}
 }
 
@@ -110,7 +110,7 @@ func (r *replicas) hostOf(member dbstate.Peer) string { return r.identityOf(memb
 // entitled returns the members that may acknowledge: the standby, or all while the ledger names
 // none. It is empty until [Server.Expect] is called.
 func (r *replicas) entitled() []dbstate.Peer {
-	if standby := r.db.host.Expected().Partner; standby != (dbstate.Peer{}) {
+	if standby := r.db.host.Expected().Standby; standby != (dbstate.Peer{}) {
 		return []dbstate.Peer{standby}
 	}
 	return r.db.host.Expected().Members

@@ -262,7 +262,7 @@ func (i *installer) restoreWritable(server database.Lifecycle, p database.Plan, 
 	if p.Managed || f.on("read_only") {
 		return nil
 	}
-	return func(ctx context.Context) error { return server.Open(ctx, false) }
+	return func(ctx context.Context) error { return server.Promote(ctx, false) }
 }
 
 // statements returns a step that runs the statements, if there are any.
@@ -296,5 +296,5 @@ func (i *installer) step(text string, do func(session, context.Context) error) [
 // commits that no replica has, so the server is demoted first. If that fails it is killed instead.
 func dropIn(u unit.Unit, p database.Plan) string {
 	start := fmt.Sprintf("ExecStartPre=+%s db role %s --run-dir %s\n", p.Program, p.Group, p.RunDir)
-	return u.Text(p, unit.Parts{Start: start, Asks: true, KillUnclosed: true})
+	return u.Text(p, unit.Parts{Start: start, Asks: true, KillUnlessDemoted: true})
 }

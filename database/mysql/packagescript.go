@@ -26,7 +26,7 @@ var endsWithShutdown = regexp.MustCompile(`(?i)(^|;)\s*SHUTDOWN\s*;?\s*$`)
 const greetingTime = 300 * time.Millisecond
 
 var upgradeWaits = dbstate.Problem{
-	Code: problem.PackageWaits, Mendable: true,
+	Code: problem.PackageWaits, Fixable: true,
 	Text: "a package upgrade waits for its temporary server, which is read-only and has skipped its init file; solevip shuts that server down",
 }
 

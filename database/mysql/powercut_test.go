@@ -13,14 +13,14 @@ import (
 func (n *node) losePower(primary *node, order int, fate unsynced.Fate) {
 	n.t.Helper()
 	n.t.Log(fate.Name)
-	incarnation, log := n.look().Life, n.get("SELECT @@relay_log_basename")
+	incarnation, log := n.check().RunID, n.get("SELECT @@relay_log_basename")
 	former := n.host.Find()
 	n.do("STOP REPLICA SQL_THREAD")
 	must(n.t, <-primary.order(order))
 	must(n.t, n.Kill(n.ctx))
 	must(n.t, fate.Befall(log+".0*"))
 	n.start()
-	if n.look().Life == incarnation {
+	if n.check().RunID == incarnation {
 		n.t.Error("the life outlasts the relay log")
 	}
 	must(n.t, n.db.with(n.ctx, func(_ session, f facts) error {

@@ -207,8 +207,8 @@ func (p *probe) blockedState(f facts, err error) dbstate.State {
 		f.threads, f.replica = p.last.threads, p.last.replica
 	}
 	state := f.state()
-	if state.Life = ""; known {
-		state.Life = p.last.incarnation()
+	if state.RunID = ""; known {
+		state.RunID = p.last.incarnation()
 	}
 	state.Unsure = "the server's state could not be read completely: " + err.Error()
 	state.Problems = []dbstate.Problem{{Code: problem.Unconfirmed, Text: state.Unsure}}
@@ -223,7 +223,7 @@ const blockedLogins = "a CREATE USER or GRANT that waits for the synchronous sta
 
 func (f facts) state() dbstate.State {
 	out := dbstate.State{
-		Up: true, Writable: !f.on("read_only"), Life: f.incarnation(), Started: fmt.Sprint(f.process), Copy: f.copy, Version: f.set["version"], Lag: -1,
+		Up: true, Writable: !f.on("read_only"), RunID: f.incarnation(), Started: fmt.Sprint(f.process), Copy: f.copy, Version: f.set["version"], Lag: -1,
 		Position: position(f.set["gtid_executed"], f.replica["source_uuid"]), Received: f.replica["retrieved_gtid_set"],
 		Waits: f.waits(), Waiting: f.waiting(), Commits: f.set["gtid_executed"],
 	}
@@ -315,8 +315,8 @@ func (p *probe) HasReceived(ctx context.Context, position string) (bool, error) 
 	return row["value"] == "1" && position != "", err
 }
 
-// Look implements [database.Probe].
-func (p *probe) Look(ctx context.Context) dbstate.State {
+// Check implements [database.Probe].
+func (p *probe) Check(ctx context.Context) dbstate.State {
 	return p.host.Observe(func() dbstate.State { return p.observe(ctx) })
 }
 

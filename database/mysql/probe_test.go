@@ -28,20 +28,20 @@ func (n *node) client(user string) *sql.DB {
 func (n *node) awaitStall(on dbstate.Obstacle, detail string) (s dbstate.State) {
 	n.t.Helper()
 	n.await("the heartbeat waits for "+detail, func() bool {
-		s = n.Look(n.ctx)
+		s = n.Check(n.ctx)
 		return s.Stall.On == on && strings.Contains(s.Stall.Detail, detail)
 	})
 	return s
 }
 
-func TestALookSaysWhatTheHeartbeatWaitsFor(t *testing.T) {
+func TestACheckSaysWhatTheHeartbeatWaitsFor(t *testing.T) {
 	tier.Lab(t)
 	a, b, _ := newPair(t, "performance_schema_instrument = 'wait/lock/metadata/sql/mdl=ON'")
 	ctx, cancel := context.WithCancel(a.ctx)
-	var beats sync.WaitGroup
-	defer beats.Wait()
+	var heartbeats sync.WaitGroup
+	defer heartbeats.Wait()
 	defer cancel()
-	beats.Go(func() {
+	heartbeats.Go(func() {
 		for number := uint64(1); ctx.Err() == nil; number++ {
 			a.CommitHeartbeat(ctx, dbstate.Heartbeat{Data: "shop", Number: number})
 		}
@@ -54,15 +54,15 @@ func TestALookSaysWhatTheHeartbeatWaitsFor(t *testing.T) {
 			must(t, err)
 		}
 		held := a.awaitStall(dbstate.OnLock, "session "+id).Commits
-		if now := a.look().Commits; now != held || held == "" {
+		if now := a.check().Commits; now != held || held == "" {
 			t.Errorf("%s: the commits went from %q to %q", lock, held, now)
 		}
 		holder.Close()
-		a.await("commits end again", func() bool { return a.look().Commits != held })
+		a.await("commits end again", func() bool { return a.check().Commits != held })
 	}
 	must(t, b.Kill(b.ctx))
-	a.awaitStall(dbstate.OnPartner, "")
-	if s := b.Look(b.ctx); s.Process != dbstate.ProcessGone {
+	a.awaitStall(dbstate.OnStandby, "")
+	if s := b.Check(b.ctx); s.Process != dbstate.ProcessGone {
 		t.Errorf("a killed server: %+v", s)
 	}
 }

@@ -86,7 +86,7 @@ func (r rule) check(f facts) (dbstate.Problem, bool) {
 		return h.problem(problem.UnsafeSetting, r.text(f), removeOption(r.name)), !r.holds(f)
 	}
 	p := h.problem(problem.UnsafeSetting, r.text(f), r.statement())
-	p.Mendable = true
+	p.Fixable = true
 	return p, !r.holds(f)
 }
 
@@ -144,7 +144,7 @@ type finding struct {
 func problemsOf(findings []finding) (out []dbstate.Problem) {
 	for _, row := range findings {
 		if p := row.harm.problem(row.code, row.text, row.remedy); row.is {
-			p.Mendable = row.fixable
+			p.Fixable = row.fixable
 			if p.Code == problem.ReplicationByHand {
 				p.Verb = "init"
 			}
@@ -173,8 +173,8 @@ func (f facts) problems() (out []dbstate.Problem) {
 			"after a restart the server would be writable, or start replicating before solevip has checked it", strings.Join(f.unpersisted, "; ")},
 		{f.discards, problem.UnsafeSetting, warns, true,
 			"relay_log_recovery is ON: a restart would discard commits that are received and not applied", keepRelayLog},
-		{f.waits() && len(f.foreign) > 0, problem.Stranger, noted, false, "a replica other than the synchronous standby may be acknowledging commits", ""},
-		{len(f.answering) > 1 && !f.replacing, problem.Stranger, warns, false,
+		{f.waits() && len(f.foreign) > 0, problem.ForeignReplica, noted, false, "a replica other than the synchronous standby may be acknowledging commits", ""},
+		{len(f.answering) > 1 && !f.replacing, problem.ForeignReplica, warns, false,
 			"several semi-sync replicas acknowledge commits, so the synchronous standby may not have the latest commit",
 			"on all replicas but the synchronous standby: SET PERSIST rpl_semi_sync_replica_enabled = OFF; STOP REPLICA IO_THREAD; START REPLICA IO_THREAD"},
 		{len(channels) > 0, problem.OtherSource, either(running && f.isReplica(), breaks, warns), false,
@@ -213,7 +213,7 @@ func (p *probe) replicaProblems(f facts) []dbstate.Problem {
 		{f.on("rpl_semi_sync_source_enabled"), problem.NotApplying, warns, true,
 			problem.ApplierAwaitsAck, "SET GLOBAL rpl_semi_sync_source_enabled = OFF"},
 		{f.applierPauses(), problem.NotApplying, noted, true, "the replication SQL thread was stopped, or was started with UNTIL", "STOP REPLICA SQL_THREAD; START REPLICA SQL_THREAD"},
-		{f.displaced(), problem.Stranger, warns, true, "a clone of this replica has connected to the primary with the same server_uuid", "remove auto.cnf from the clone, and restart the clone"},
+		{f.displaced(), problem.ForeignReplica, warns, true, "a clone of this replica has connected to the primary with the same server_uuid", "remove auto.cnf from the clone, and restart the clone"},
 		{!f.on("super_read_only"), problem.WritableReplica, noted, false,
 			"super_read_only is off: administrators can write to this replica", "SET GLOBAL super_read_only = ON"},
 	})...)

@@ -37,7 +37,7 @@ func (p *process) Start(ctx context.Context, _ database.Role) error {
 }
 
 func (p *process) launch(ctx context.Context) error {
-	if err := p.files.exchange().Mend(); err != nil {
+	if err := p.files.exchange().Fix(); err != nil {
 		return fmt.Errorf("restore the old data directory after an interrupted rebuild: %w", err)
 	}
 	if err := p.files.matchLogs(); err != nil {

@@ -18,7 +18,7 @@ import (
 func (r *role) catchUp(ctx context.Context) (state dbstate.State, err error) {
 	err = r.db.with(ctx, func(c session, before facts) error {
 		if !before.on("read_only") {
-			if err := r.Close(ctx, false); err != nil {
+			if err := r.Demote(ctx, false); err != nil {
 				return err
 			}
 		}
@@ -40,7 +40,7 @@ func (r *role) catchUp(ctx context.Context) (state dbstate.State, err error) {
 	return state, err
 }
 
-func (r *role) Open(ctx context.Context, wait bool) error {
+func (r *role) Promote(ctx context.Context, wait bool) error {
 	return r.db.with(ctx, func(c session, f facts) error {
 		if err := c.checkCanPromote(ctx, f); err != nil {
 			return err

@@ -20,12 +20,12 @@ import (
 
 // expect tells the primary and its standby of each other.
 func (n *node) expect(standby *node, l *link) {
-	n.Expect(dbstate.Expected{Partner: standby.peer, Members: []dbstate.Peer{standby.peer}})
+	n.Expect(dbstate.Expected{Standby: standby.peer, Members: []dbstate.Peer{standby.peer}})
 	standby.Expect(dbstate.Expected{Members: []dbstate.Peer{l.peer}})
 }
 
-// beat commits a heartbeat in the background, and delivers how it ended.
-func (n *node) beat() <-chan error {
+// heartbeat commits a heartbeat in the background, and delivers how it ended.
+func (n *node) heartbeat() <-chan error {
 	ended := make(chan error, 1)
 	go func() {
 		ended <- n.upkeep.Heartbeat(func() error {
@@ -44,7 +44,7 @@ func (n *node) problem(words string) dbstate.Problem {
 	var i int
 	n.await("a look is whole", func() bool {
 		began := time.Now()
-		all = n.look().Problems
+		all = n.check().Problems
 		i = slices.IndexFunc(all, func(p dbstate.Problem) bool { return strings.Contains(p.Text, words) })
 		return i >= 0 || time.Since(began) < logTime
 	})
@@ -56,8 +56,8 @@ func (n *node) problem(words string) dbstate.Problem {
 
 // well reports whether nothing stands in the way of a take-over, or is left to mend.
 func (n *node) well() bool {
-	s := n.look()
-	return s.Unsure == "" && !slices.ContainsFunc(s.Problems, func(p dbstate.Problem) bool { return p.Breaks || p.Mendable })
+	s := n.check()
+	return s.Unsure == "" && !slices.ContainsFunc(s.Problems, func(p dbstate.Problem) bool { return p.Breaks || p.Fixable })
 }
 
 func (n *node) uuidText() string { return n.get("SELECT @@server_uuid") }
@@ -75,8 +75,8 @@ func TestFaultsShowAtOnce(t *testing.T) {
 	must(t, err)
 	has, err1 := b.HasReceived(b.ctx, position)
 	more, err2 := b.HasReceived(b.ctx, position+"0")
-	if must(t, errors.Join(err1, err2)); !has || more || a.look().Copy == b.look().Copy {
-		t.Fatalf("received %s: %v, and a later one: %v; %+v", position, has, more, b.look())
+	if must(t, errors.Join(err1, err2)); !has || more || a.check().Copy == b.check().Copy {
+		t.Fatalf("received %s: %v, and a later one: %v; %+v", position, has, more, b.check())
 	}
 	b.await("it has applied the heartbeat", func() bool { h, _ := b.LastHeartbeat(b.ctx); return h.Number == 7 })
 
@@ -86,7 +86,7 @@ func TestFaultsShowAtOnce(t *testing.T) {
 		on          *node
 		does, says  string
 		breaks, gap bool
-		undo        string // "" where Mend does it
+		undo        string // "" where Fix does it
 	}{
 		{a, "SET GLOBAL sync_binlog = 0", "sync_binlog", false, false, ""},
 		{a, "SET GLOBAL binlog_error_action = IGNORE_ERROR", "binlog_error_action", false, false, ""},
@@ -103,34 +103,34 @@ func TestFaultsShowAtOnce(t *testing.T) {
 		{b, "SET GLOBAL gtid_purged = '+" + position + "000'", "gtid_purged", true, true, "DO 1"},
 	} {
 		row.on.do(strings.Split(row.does, "; ")...)
-		if p := row.on.problem(row.says); p.Breaks != row.breaks || p.Gap != row.gap || p.Mendable != (row.undo == "") {
+		if p := row.on.problem(row.says); p.Breaks != row.breaks || p.Gap != row.gap || p.Fixable != (row.undo == "") {
 			t.Errorf("%s: %+v", row.does, p)
 		}
 		if row.undo == "" {
-			must(t, row.on.Mend(row.on.ctx))
+			must(t, row.on.Fix(row.on.ctx))
 		} else {
 			row.on.do(strings.Split(row.undo, "; ")...)
 		}
 		row.on.probe.gaps = gaps{} // it would be shown for some seconds more
 		if !row.on.well() {
-			t.Fatalf("after %s: %+v", row.does, row.on.look())
+			t.Fatalf("after %s: %+v", row.does, row.on.check())
 		}
 	}
 
 	t.Log("a wait that was off between two looks leaves a doubt until the next heartbeat")
-	a.look()
+	a.check()
 	a.do("SET GLOBAL rpl_semi_sync_source_enabled = OFF", "SET GLOBAL rpl_semi_sync_source_enabled = ON")
-	if s := a.look(); !s.Waits || s.Unsure == "" {
+	if s := a.check(); !s.Waits || s.Unsure == "" {
 		t.Errorf("%+v", s)
 	}
-	if must(t, <-a.beat()); !a.well() {
-		t.Errorf("%+v", a.look())
+	if must(t, <-a.heartbeat()); !a.well() {
+		t.Errorf("%+v", a.check())
 	}
 
 	t.Log("an applier's error stays while it is tried again")
 	b.do("SET GLOBAL super_read_only = OFF", "SET sql_log_bin = 0", "INSERT INTO shop.orders VALUES (5, '')", "SET sql_log_bin = 1")
 	must(t, <-a.order(5))
-	b.await("it stands", func() bool { return !b.look().Applying })
+	b.await("it stands", func() bool { return !b.check().Applying })
 	b.problem("Duplicate entry")
 	must(t, b.db.with(b.ctx, func(c session, _ facts) error {
 		must(t, c.Exec(b.ctx, "LOCK TABLES shop.orders WRITE"))
@@ -160,7 +160,7 @@ func TestFaultsShowAtOnce(t *testing.T) {
 	if b.well() {
 		t.Error("it is well")
 	}
-	b.await("it breaks the promise", func() bool { return b.look().Unsure == "" })
+	b.await("it breaks the promise", func() bool { return b.check().Unsure == "" })
 	if p := b.problem("errant transactions"); !p.Breaks {
 		t.Errorf("%+v", p)
 	}
@@ -169,10 +169,10 @@ func TestFaultsShowAtOnce(t *testing.T) {
 	b.do("STOP REPLICA", "CHANGE REPLICATION FILTER REPLICATE_WILD_IGNORE_TABLE = ('shop.%')")
 	a.do("SET GLOBAL rpl_semi_sync_source_timeout = 1")
 	must(t, <-a.order(2))
-	if must(t, a.Open(a.ctx, true)); !a.look().Waits {
-		t.Errorf("%+v", a.look())
+	if must(t, a.Promote(a.ctx, true)); !a.check().Waits {
+		t.Errorf("%+v", a.check())
 	}
-	must(t, a.Unpair(a.ctx))
+	must(t, a.DisableSync(a.ctx))
 
 	t.Log("a filter is refused by the setup")
 	_, err = b.Setup(b.ctx, database.Plan{})
@@ -186,7 +186,7 @@ func TestFaultsShowAtOnce(t *testing.T) {
 	must(t, os.Mkdir(a.o.Data+"/binlog.~rec~", 0o700)) // a rotation needs that file
 	a.do("SET GLOBAL binlog_error_action = IGNORE_ERROR")
 	<-a.send("root", "FLUSH BINARY LOGS")
-	if p, err := a.problem("binary log off"), <-a.beat(); !p.Gap || !errors.Is(err, database.ErrNotLogged) {
+	if p, err := a.problem("binary log off"), <-a.heartbeat(); !p.Gap || !errors.Is(err, database.ErrNotLogged) {
 		t.Errorf("%+v, %v", p, err)
 	}
 	if err := a.replication.commitMarker(a.ctx); !errors.Is(err, database.ErrNotLogged) {
@@ -206,19 +206,19 @@ func TestForeignReplicas(t *testing.T) {
 
 	t.Log("a second replica that acknowledges is reported")
 	join(true)
-	a.await("it is noticed", func() bool { return strings.Contains(fmt.Sprint(a.look().Problems), "several semi-sync") })
+	a.await("it is noticed", func() bool { return strings.Contains(fmt.Sprint(a.check().Problems), "several semi-sync") })
 	brief, cancel := context.WithTimeout(a.ctx, time.Second)
 	defer cancel()
-	if a.Pair(brief, b.peer) == nil {
+	if a.EnableSync(brief, b.peer) == nil {
 		t.Error("Pair succeeds, although it can't know yet which of the two is foreign")
 	}
 
 	t.Log("a further replica changes nothing")
 	join(false)
-	a.await("it no longer acknowledges", func() bool { return len(a.look().Answering) == 1 })
+	a.await("it no longer acknowledges", func() bool { return len(a.check().Answering) == 1 })
 	a.expect(b, l)
-	if must(t, <-a.beat()); !a.well() || len(a.look().Answering) != 1 {
-		t.Errorf("%+v", a.look())
+	if must(t, <-a.heartbeat()); !a.well() || len(a.check().Answering) != 1 {
+		t.Errorf("%+v", a.check())
 	}
 
 	t.Log("its answer confirms no heartbeat, and lets no held answer pass")
@@ -229,26 +229,26 @@ func TestForeignReplicas(t *testing.T) {
 	a.await("the meter shows the wait", func() bool { silent, _ = a.Progress(a.ctx); return silent.Client })
 	join(true)
 	must(t, <-a.order(2))
-	a.noEviction.Store(true) // the heartbeat below needs the foreign replica, and Mend evicts it
-	if p, err := a.Progress(a.ctx); err != nil || p.Confirmed != silent.Confirmed || a.look().Unsure == "" {
-		t.Errorf("after %+v: %+v, %v; %+v", silent, p, err, a.look())
+	a.noEviction.Store(true) // the heartbeat below needs the foreign replica, and Fix evicts it
+	if p, err := a.Progress(a.ctx); err != nil || p.Confirmed != silent.Confirmed || a.check().Unsure == "" {
+		t.Errorf("after %+v: %+v, %v; %+v", silent, p, err, a.check())
 	}
-	if err := <-a.beat(); !errors.Is(err, database.ErrUnconfirmed) {
+	if err := <-a.heartbeat(); !errors.Is(err, database.ErrUnconfirmed) {
 		t.Errorf("heartbeat: %v", err)
 	}
 
 	t.Log("it is sent away for good, and the doubt stays until the standby is back")
-	must(t, a.Mend(a.ctx))
+	must(t, a.Fix(a.ctx))
 	foreign.await("it has stopped", stopped)
-	if !a.problem("was disconnected").Warns || a.look().Unsure == "" {
-		t.Errorf("%+v", a.look())
+	if !a.problem("was disconnected").Warns || a.check().Unsure == "" {
+		t.Errorf("%+v", a.check())
 	}
 	time.Sleep(syncset.ConfirmLimit)
 	if overdue := a.problem("has not confirmed them"); !overdue.Breaks {
 		t.Errorf("commits that stay unconfirmed: %+v", overdue)
 	}
 	must(t, b.Follow(b.ctx, l.peer, true))
-	a.await("the standby has confirmed everything", func() bool { return <-a.beat() == nil && a.well() })
+	a.await("the standby has confirmed everything", func() bool { return <-a.heartbeat() == nil && a.well() })
 
 	if p, err := a.Progress(a.ctx); err != nil || p.Confirmed < silent.Written {
 		t.Errorf("after %+v: %+v, %v", silent, p, err)
@@ -256,11 +256,11 @@ func TestForeignReplicas(t *testing.T) {
 
 	t.Log("the standby takes its place back from a copy with its UUID")
 	must(t, a.replication.displace(a.ctx, a.probe.lastFacts(), b.uuidText()))
-	b.await("it was displaced", func() bool { return !b.look().Connected })
-	if p := b.problem("clone of this replica"); !p.Mendable || slices.ContainsFunc(b.look().Problems, func(p dbstate.Problem) bool { return p.Breaks }) {
-		t.Errorf("%+v", b.look())
+	b.await("it was displaced", func() bool { return !b.check().Connected })
+	if p := b.problem("clone of this replica"); !p.Fixable || slices.ContainsFunc(b.check().Problems, func(p dbstate.Problem) bool { return p.Breaks }) {
+		t.Errorf("%+v", b.check())
 	}
-	must(t, b.Mend(b.ctx))
+	must(t, b.Fix(b.ctx))
 	must(t, <-a.order(3))
 }
 
@@ -269,23 +269,23 @@ func TestIdlePrimary(t *testing.T) {
 	tier.Lab(t)
 	a, b, l := newPair(t, "")
 	a.expect(b, l)
-	must(t, <-a.beat())
+	must(t, <-a.heartbeat())
 	b.do("STOP REPLICA IO_THREAD")
 
 	t.Log("a backup gets its lock, and a copy is made")
-	beat := a.beat()
+	heartbeat := a.heartbeat()
 	a.awaitWaiting(1)
 	lock := a.send("root", "FLUSH LOCAL TABLES WITH READ LOCK")
-	a.await("the backup has its lock", func() bool { a.look(); return len(lock) > 0 })
-	if must(t, <-lock); <-beat == nil {
+	a.await("the backup has its lock", func() bool { a.check(); return len(lock) > 0 })
+	if must(t, <-lock); <-heartbeat == nil {
 		t.Error("a heartbeat counts that the standby lacks")
 	}
-	a.beat()
+	a.heartbeat()
 	a.awaitWaiting(1)
 	must(t, a.Send(a.ctx, io.Discard))
 
 	t.Log("a client's commit is never released with it")
-	a.beat()
+	a.heartbeat()
 	a.awaitWaiting(1)
 	before := a.probe.lastFacts()
 	order := a.order(1)
@@ -298,7 +298,7 @@ func TestIdlePrimary(t *testing.T) {
 
 	t.Log("the primary closes without being killed, though the standby's connection stays and a query is slow")
 	l.from.Store(0)
-	a.beat()
+	a.heartbeat()
 	a.awaitWaiting(1)
 	process := a.host.Find()
 	busy, err := a.host.Log(a.ctx)
@@ -306,7 +306,7 @@ func TestIdlePrimary(t *testing.T) {
 	time.AfterFunc(time.Second, busy.Close)
 	long, cancel := context.WithTimeout(a.ctx, patience)
 	defer cancel()
-	if must(t, a.Close(long, false)); !process.Runs() || a.look().Writable {
+	if must(t, a.Demote(long, false)); !process.Runs() || a.check().Writable {
 		t.Fatal("it was killed, or is open")
 	}
 
@@ -319,12 +319,12 @@ func TestIdlePrimary(t *testing.T) {
 		t.Fatal("the heartbeat is gone")
 	}
 	b.expect(a, b.pairWith(a))
-	must(t, <-b.beat())
+	must(t, <-b.heartbeat())
 	if kept, _ := filepath.Glob(a.files.keptPath("*")); kept != nil {
 		t.Errorf("kept: %v", kept)
 	}
 
 	t.Log("the new primary takes its GTID over, and that of a backup's FLUSH")
 	a.do("FLUSH PRIVILEGES")
-	b.await("it has all GTIDs", func() bool { b.look(); return a.well() && b.hasAllOf(a) })
+	b.await("it has all GTIDs", func() bool { b.check(); return a.well() && b.hasAllOf(a) })
 }

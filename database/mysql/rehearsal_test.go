@@ -13,7 +13,7 @@ func TestARehearsalFindsWhatClientsAndAPromotionWouldMeet(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	n := newServer(t, "innodb_directories = DIR/logs")
-	must(t, n.Open(n.ctx, false))
+	must(t, n.Promote(n.ctx, false))
 	n.do("CREATE TABLE shop.far (id INT PRIMARY KEY) DATA DIRECTORY = '"+n.dir+"/logs'", "CREATE ROLE team", "CREATE USER old, operator@localhost",
 		"UPDATE mysql.user SET plugin = 'authentication_pam' WHERE user = 'team'")
 	logged := n.get("SELECT @@gtid_executed")

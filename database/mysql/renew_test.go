@@ -26,7 +26,7 @@ func TestRenew(t *testing.T) {
 	third.await("it has the commit", func() bool { return third.orders() == "111111,424242" })
 	must(t, a.Kill(a.ctx))
 	fork := b.takeOver()
-	errant, _ := errors.AsType[*database.Extra](third.Follow(third.ctx, b.peer, false))
+	errant, _ := errors.AsType[*database.Errant](third.Follow(third.ctx, b.peer, false))
 	if errant == nil || !third.IsTail(*errant, fork) || a.IsTail(*errant, fork) {
 		t.Fatalf("after %s: %v", fork, errant)
 	}
@@ -44,7 +44,7 @@ func TestRenew(t *testing.T) {
 	if err != nil || !strings.Contains(string(out), "@1=424242") || strings.Contains(string(out), "@1=111111") {
 		t.Errorf("kept in %v: %v\n%s", saved, err, out)
 	}
-	if status := fmt.Sprint(third.look().Problems); !strings.Contains(status, ".binlog") || !strings.Contains(status, "old data") {
+	if status := fmt.Sprint(third.check().Problems); !strings.Contains(status, ".binlog") || !strings.Contains(status, "old data") {
 		t.Error(status)
 	}
 }

@@ -27,12 +27,12 @@ func TestReceivedCommitsSurviveRestarts(t *testing.T) {
 	for name, settings := range map[string]string{"defaults": "", "relay_log_recovery": "relay_log_recovery = ON"} {
 		t.Run(name, func(t *testing.T) {
 			a, b, l := newPair(t, settings)
-			warns := func() bool { return strings.Contains(fmt.Sprint(b.look().Problems), "relay_log_recovery is ON") }
+			warns := func() bool { return strings.Contains(fmt.Sprint(b.check().Problems), "relay_log_recovery is ON") }
 			before := warns()
-			if must(t, b.Mend(b.ctx)); before != (settings != "") || warns() {
+			if must(t, b.Fix(b.ctx)); before != (settings != "") || warns() {
 				t.Errorf("the problem is reported before the correction: %v; and after it: %v", before, warns())
 			}
-			life := b.look().Life
+			runID := b.check().RunID
 			receiveOnly(a, b)
 			must(t, errors.Join(a.Kill(a.ctx), b.Kill(b.ctx)))
 			b.start()
@@ -43,7 +43,7 @@ func TestReceivedCommitsSurviveRestarts(t *testing.T) {
 			b.start()
 			must(t, b.Kill(b.ctx))
 			b.start()
-			if state, err := b.Complete(b.ctx); err != nil || state.Life == life {
+			if state, err := b.CatchUp(b.ctx); err != nil || state.RunID == runID {
 				t.Errorf("a restarted standby fails, or may take over unasked: %v", err)
 			}
 			must(t, b.Kill(b.ctx))
@@ -67,7 +67,7 @@ func TestInterruptedReplayAppliesEachCommitOnce(t *testing.T) {
 	}
 	unlogged("XA START 'x'", "INSERT INTO shop.orders (id) VALUES (2)", "XA END 'x'", "XA PREPARE 'x'")
 	done := make(chan error, 1)
-	go func() { _, err := b.Complete(b.ctx); done <- err }()
+	go func() { _, err := b.CatchUp(b.ctx); done <- err }()
 	b.await("the first order is applied", func() bool { return b.orders() == "1" })
 	if must(t, b.Kill(b.ctx)); <-done == nil {
 		t.Fatal("the interrupted replay succeeds")
@@ -94,7 +94,7 @@ func TestTornRelayLogCostsOnlyItsEnd(t *testing.T) {
 func TestRelayLogOutlastsPrimaryWithOlderData(t *testing.T) {
 	tier.Long(t)
 	a, b, l := newPair(t, "")
-	b.await("it has applied everything", func() bool { return b.look().Position == a.look().Position })
+	b.await("it has applied everything", func() bool { return b.check().Position == a.check().Position })
 	before := a.get("SELECT @@gtid_executed")
 	receiveOnly(a, b)
 	must(t, errors.Join(a.Kill(a.ctx), b.Kill(b.ctx)))
@@ -105,7 +105,7 @@ func TestRelayLogOutlastsPrimaryWithOlderData(t *testing.T) {
 		reset = "RESET MASTER"
 	}
 	a.do("SET GLOBAL super_read_only = OFF", reset, "SET GLOBAL gtid_purged = '"+before+"'")
-	if err, errant := b.Follow(b.ctx, l.peer, true), new(database.Extra); !errors.As(err, &errant) {
+	if err, errant := b.Follow(b.ctx, l.peer, true), new(database.Errant); !errors.As(err, &errant) {
 		t.Errorf("following a primary that has lost commits: %v", err)
 	}
 	b.takeOver()

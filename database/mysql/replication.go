@@ -26,7 +26,7 @@ type replication struct {
 // Expect implements [database.Replication].
 func (r *replication) Expect(e dbstate.Expected) { r.replicas.expect(e) }
 
-// Pair implements [database.Replication].
-func (r *replication) Pair(ctx context.Context, standby dbstate.Peer) error {
-	return r.host.Pair(standby, func() error { return r.enableSync(ctx, standby) })
+// EnableSync implements [database.Replication].
+func (r *replication) EnableSync(ctx context.Context, standby dbstate.Peer) error {
+	return r.host.EnableSync(standby, func() error { return r.enableSync(ctx, standby) })
 }

@@ -15,7 +15,7 @@ import (
 )
 
 func (n *node) hasProblem(code problem.Code) bool {
-	return slices.ContainsFunc(n.Look(n.ctx).Problems, func(p dbstate.Problem) bool { return p.Code == code })
+	return slices.ContainsFunc(n.Check(n.ctx).Problems, func(p dbstate.Problem) bool { return p.Code == code })
 }
 
 // TestAPackagesTemporaryServerEnds runs the server as the upgrade of Ubuntu 22.04's package does.
@@ -37,7 +37,7 @@ func TestAPackagesTemporaryServerEnds(t *testing.T) {
 		t.Error("a server that is meant to keep running would be shut down")
 	}
 	n.write("init.sql", script+"SHUTDOWN;\n")
-	n.await("the server ends", func() bool { _ = n.Mend(n.ctx); return n.host.Gone() })
+	n.await("the server ends", func() bool { _ = n.Fix(n.ctx); return n.host.Gone() })
 	must(t, server.Wait())
 	if n.start(); n.get("@@gtid_executed") != before {
 		t.Error("the temporary server has written")
@@ -50,7 +50,7 @@ func TestNoEventWritesDuringAStart(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	n := newServer(t, "")
-	must(t, n.Open(n.ctx, false))
+	must(t, n.Promote(n.ctx, false))
 	n.do("RESET PERSIST event_scheduler", "CREATE TABLE shop.ticks (n INT)", "CREATE EVENT shop.tick ON SCHEDULE EVERY 1 SECOND DO INSERT INTO shop.ticks VALUES (0)")
 	n.await("the status asks for db init", func() bool { n.probe.earlyEvents.Expire(); return n.hasProblem(problem.WritableReplica) })
 	if n.setUp(); n.hasProblem(problem.WritableReplica) {
@@ -58,14 +58,14 @@ func TestNoEventWritesDuringAStart(t *testing.T) {
 	}
 	for start := range 10 {
 		n.do(fmt.Sprintf("CREATE EVENT shop.once%d ON SCHEDULE AT NOW() + INTERVAL 2 SECOND DO INSERT INTO shop.ticks VALUES (1)", start))
-		must(t, n.Close(n.ctx, true))
+		must(t, n.Demote(n.ctx, true))
 		before := n.get("@@gtid_executed")
 		must(t, n.host.Stop(n.ctx))
 		time.Sleep(2 * time.Second)
 		if n.start(); n.get("@@gtid_executed") != before {
 			t.Fatalf("an event wrote during start %d", start)
 		}
-		must(t, n.Open(n.ctx, false))
+		must(t, n.Promote(n.ctx, false))
 	}
 	ticks := n.get("SELECT COUNT(*) FROM shop.ticks")
 	n.await("events run on the primary", func() bool { return n.get("SELECT COUNT(*) FROM shop.ticks") != ticks })
@@ -75,7 +75,7 @@ func TestTheSchedulerStaysBehindSuperReadOnly(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	n := newServer(t, "")
-	must(t, n.Open(n.ctx, false))
+	must(t, n.Promote(n.ctx, false))
 	n.setUp()
 	n.do("RESET PERSIST super_read_only")
 	steps, err := n.Setup(n.ctx, database.Plan{Group: "orders", Data: true})
@@ -92,7 +92,7 @@ func TestMemoryTablesAfterAStandbysRestart(t *testing.T) {
 	a, b, l := newPair(t, "")
 	inSync := func() {
 		t.Helper()
-		b.await("both have the same GTIDs", func() bool { a.look(); b.look(); return a.get("@@gtid_executed") == b.get("@@gtid_executed") })
+		b.await("both have the same GTIDs", func() bool { a.check(); b.check(); return a.get("@@gtid_executed") == b.get("@@gtid_executed") })
 	}
 	a.do("CREATE TABLE shop.cache (id INT PRIMARY KEY) ENGINE = MEMORY", "CREATE TABLE shop.`a ``b` LIKE shop.cache", "INSERT INTO shop.cache VALUES (1)")
 	a.await("the status names the table", func() bool { a.probe.tables.Expire(); return a.hasProblem(problem.UnsafeTables) })
@@ -103,12 +103,12 @@ func TestMemoryTablesAfterAStandbysRestart(t *testing.T) {
 	must(t, b.Follow(b.ctx, l.peer, true))
 	a.do("INSERT INTO shop.cache VALUES (2)")
 	inSync()
-	if rows := a.get("SELECT COUNT(*) FROM shop.cache"); rows != "2" || b.hasProblem(problem.ExtraTransactions) {
-		t.Fatalf("the primary has %s rows; the standby reports %+v", rows, b.look().Problems)
+	if rows := a.get("SELECT COUNT(*) FROM shop.cache"); rows != "2" || b.hasProblem(problem.ErrantTransactions) {
+		t.Fatalf("the primary has %s rows; the standby reports %+v", rows, b.check().Problems)
 	}
 	a.do("DELETE FROM shop.cache WHERE id = 1")
 	b.await("the lost row is explained", func() bool {
-		return slices.ContainsFunc(b.look().Problems, func(p dbstate.Problem) bool {
+		return slices.ContainsFunc(b.check().Problems, func(p dbstate.Problem) bool {
 			return p.Breaks && strings.Contains(p.Text, "shop.cache") && strings.Contains(p.Remedy, "MEMORY")
 		})
 	})
@@ -122,9 +122,9 @@ func TestDisablingSyncWakesTheServer(t *testing.T) {
 	woken := false
 	for range 5 {
 		before, began := a.get(dump), time.Now()
-		must(t, a.Unpair(a.ctx))
+		must(t, a.DisableSync(a.ctx))
 		t.Log("logins waited for at most", time.Since(began))
-		must(t, a.Pair(a.ctx, b.peer))
+		must(t, a.EnableSync(a.ctx, b.peer))
 		woken = woken || a.get(dump) != before
 	}
 	if !woken {

@@ -27,7 +27,7 @@ func moveAndBack(t *testing.T, trim func(a *node, fork string)) (a, b, third *no
 	trim(a, failover)
 	a.start()
 	b.pairWith(a)
-	must(t, b.Close(b.ctx, true))
+	must(t, b.Demote(b.ctx, true))
 	back := a.takeOver()
 	must(t, <-a.order(3))
 	must(t, <-a.order(4))
@@ -35,11 +35,11 @@ func moveAndBack(t *testing.T, trim func(a *node, fork string)) (a, b, third *no
 }
 
 // refuses requires that Follow finds errant transactions, and leaves the receiver stopped.
-func (n *node) refuses(primary *node) database.Extra {
+func (n *node) refuses(primary *node) database.Errant {
 	n.t.Helper()
 	err := n.Follow(n.ctx, primary.peer, false)
-	errant, is := errors.AsType[*database.Extra](err)
-	if s := n.look(); !is || s.Connected || s.Source != primary.peer.Address {
+	errant, is := errors.AsType[*database.Errant](err)
+	if s := n.check(); !is || s.Connected || s.Source != primary.peer.Address {
 		n.t.Fatalf("Follow returns %v, and leaves %+v", err, s)
 	}
 	return *errant
@@ -103,10 +103,10 @@ func TestAReusedGTIDIsErrant(t *testing.T) {
 	late := newServer(t, "")
 	must(t, late.Follow(late.ctx, a.peer, false))
 	late.await("it has caught up", func() bool { return late.orders() == "1,3,4" })
-	life := late.look().Life
+	runID := late.check().RunID
 	late.Expect(dbstate.Expected{Promotions: promotions})
 	must(t, late.Follow(late.ctx, a.peer, false))
-	if s := late.look(); s.Life != life || !s.Connected || late.replication.order.log == "" {
+	if s := late.check(); s.RunID != runID || !s.Connected || late.replication.order.log == "" {
 		t.Errorf("after the search %+v: %+v", late.replication.order, s)
 	}
 }
@@ -129,8 +129,8 @@ func TestAReceivedTailIsErrant(t *testing.T) {
 	must(t, a.Trim(a.ctx, b.takeOver()))
 	a.start()
 	b.pairWith(a)
-	must(t, b.Close(b.ctx, true))
+	must(t, b.Demote(b.ctx, true))
 	a.takeOver()
-	third.await("it connects by itself", func() bool { return third.look().Connected })
+	third.await("it connects by itself", func() bool { return third.check().Connected })
 	third.refuses(a)
 }

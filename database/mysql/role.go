@@ -22,15 +22,15 @@ type role struct {
 	steppingDown runner.Lane
 
 	mu      sync.Mutex
-	demoted local.Process // was writable when a demotion began; see [role.Reopen]
+	demoted local.Process // was writable when a demotion began; see [role.UndoDemote]
 }
 
-// Complete implements [database.RoleChanger].
-func (r *role) Complete(ctx context.Context) (dbstate.State, error) {
+// CatchUp implements [database.RoleChanger].
+func (r *role) CatchUp(ctx context.Context) (dbstate.State, error) {
 	state, err := r.catchUp(ctx)
-	state.Life = r.host.Life(state.Life)
+	state.RunID = r.host.RunID(state.RunID)
 	return state, err
 }
 
 // Shutdown implements [database.Process]. It is here because it begins with a demotion.
-func (r *role) Shutdown(ctx context.Context) error { return r.host.Shutdown(ctx, r.Close) }
+func (r *role) Shutdown(ctx context.Context) error { return r.host.Shutdown(ctx, r.Demote) }

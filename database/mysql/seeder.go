@@ -206,14 +206,14 @@ func (s *seeder) CheckReplace(ctx context.Context) (string, error) {
 var oneRange = regexp.MustCompile(`^([0-9a-f-]{36}):(\d+)(?:-\d+)?$`)
 
 // IsTail allows a gap after the fork: the primary may have accepted its predecessor's last heartbeat.
-func (s *seeder) IsTail(errant database.Extra, fork string) bool {
+func (s *seeder) IsTail(errant database.Errant, fork string) bool {
 	own, _ := s.files.uuid()
 	m := oneRange.FindStringSubmatch(errant.Positions)
 	return m != nil && m[1] != own && m[1] != s.files.retiredUUID() &&
 		lastOf(fork, m[1]) > 0 && lastOf(m[1]+":"+m[2], m[1]) > lastOf(fork, m[1])
 }
 
-func (s *seeder) Renew(ctx context.Context, from io.Reader, errant database.Extra, fork string) error {
+func (s *seeder) Renew(ctx context.Context, from io.Reader, errant database.Errant, fork string) error {
 	former, _, _ := strings.Cut(errant.Positions, ":")
 	first, uuid := lastOf(fork, former)+1, strings.ReplaceAll(former, "-", "")
 	if s.IsTail(errant, fork) {

@@ -115,7 +115,7 @@ func template(t *testing.T) string {
 		must(t, mysqld.Install(workshop+"/bin"))
 		n := newNode(t, "skip_networking\ngtid_mode = OFF\nenforce_gtid_consistency = OFF\nsync_binlog = 0\nlog_bin = DIR/logs/bin")
 		must(t, mysqld.Initialize(n.o.Data))
-		must(t, n.Start(n.ctx, database.Writer))
+		must(t, n.Start(n.ctx, database.Primary))
 		n.do("CREATE USER app@localhost", "CREATE DATABASE shop", "GRANT ALL ON shop.* TO app@localhost",
 			"CREATE TABLE shop.orders (id INT PRIMARY KEY, note LONGTEXT)")
 		n.setUp()
@@ -134,8 +134,8 @@ func (n *node) setUp() {
 		n.t.Log(step.Text)
 		must(n.t, step.Do(n.ctx))
 	}
-	if again, err := n.Setup(n.ctx, plan); err != nil || len(again) > 0 || !n.look().Writable {
-		n.t.Fatalf("after the setup: %v, %v, %+v", again, err, n.look())
+	if again, err := n.Setup(n.ctx, plan); err != nil || len(again) > 0 || !n.check().Writable {
+		n.t.Fatalf("after the setup: %v, %v, %+v", again, err, n.check())
 	}
 }
 
@@ -152,7 +152,7 @@ func newServer(t *testing.T, settings string) *node {
 func newPair(t *testing.T, settings string) (a, b *node, l *link) {
 	t.Parallel()
 	a, b = newServer(t, settings), newServer(t, settings)
-	must(t, a.Open(a.ctx, false))
+	must(t, a.Promote(a.ctx, false))
 	return a, b, a.pairWith(b)
 }
 
@@ -161,11 +161,11 @@ func (n *node) pairWith(standby *node) *link {
 	n.t.Helper()
 	l := n.link()
 	must(n.t, standby.Follow(n.ctx, l.peer, true))
-	n.look()
-	must(n.t, n.upkeep.Pair(func() error { return n.Pair(n.ctx, standby.peer) }))
+	n.check()
+	must(n.t, n.upkeep.EnableSync(func() error { return n.EnableSync(n.ctx, standby.peer) }))
 	recorded := n.recorded.Load()
-	n.await("the standby answers", func() bool { return len(n.look().Answering) == 1 })
-	n.await("the events are recorded", func() bool { n.look(); return n.recorded.Load() > recorded })
+	n.await("the standby answers", func() bool { return len(n.check().Answering) == 1 })
+	n.await("the events are recorded", func() bool { n.check(); return n.recorded.Load() > recorded })
 	return l
 }
 
@@ -179,16 +179,16 @@ func (n *node) Upkeep(ctx context.Context, task dbstate.Task) error {
 	return n.Server.Upkeep(ctx, task)
 }
 
-// Close first ends the running tasks, as the keeper does.
-func (n *node) Close(ctx context.Context, patient bool) error {
+// Demote first ends the running tasks, as the keeper does.
+func (n *node) Demote(ctx context.Context, patient bool) error {
 	n.upkeep.Stop()
-	return n.Server.Close(ctx, patient)
+	return n.Server.Demote(ctx, patient)
 }
 
 func (n *node) start() {
 	n.t.Helper()
 	must(n.t, n.Start(n.ctx, database.Replica))
-	if s := n.look(); s.Writable || s.Connected || s.Applying {
+	if s := n.check(); s.Writable || s.Connected || s.Applying {
 		n.t.Fatalf("it writes or replicates after a start: %+v", s)
 	}
 }
@@ -196,9 +196,9 @@ func (n *node) start() {
 // takeOver opens a replica, and returns the position at which it began.
 func (n *node) takeOver() string {
 	n.t.Helper()
-	state, err := n.Complete(n.ctx)
+	state, err := n.CatchUp(n.ctx)
 	must(n.t, err)
-	must(n.t, n.Open(n.ctx, false))
+	must(n.t, n.Promote(n.ctx, false))
 	return state.Position
 }
 
@@ -219,7 +219,7 @@ func fails(t *testing.T, err error, says string) {
 // tellsRoot wants extra transactions whose data are in the private text alone.
 func tellsRoot(t *testing.T, err error, data string) {
 	t.Helper()
-	errant, is := errors.AsType[*database.Extra](err)
+	errant, is := errors.AsType[*database.Errant](err)
 	if !is {
 		t.Fatalf("got %v, want extra transactions", err)
 	}
@@ -251,11 +251,11 @@ func (n *node) has(orders string) {
 	}
 }
 
-// look is the state, as soon as the server has the time to say all of it.
-func (n *node) look() (s dbstate.State) {
+// check is the state, as soon as the server has the time to say all of it.
+func (n *node) check() (s dbstate.State) {
 	n.t.Helper()
 	n.await("it answers", func() bool {
-		s = n.upkeep.Look(n.ctx, n)
+		s = n.upkeep.Check(n.ctx, n)
 		return s.Up && !strings.Contains(fmt.Sprint(s.Problems), "could not be read completely")
 	})
 	return s
@@ -265,7 +265,7 @@ func (n *node) await(what string, is func() bool) {
 	n.t.Helper()
 	for deadline := time.Now().Add(patience); !is(); time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			n.t.Fatalf("%s: not within %v: %s; %+v", n.peer.Node, patience, what, n.Look(n.ctx))
+			n.t.Fatalf("%s: not within %v: %s; %+v", n.peer.Node, patience, what, n.Check(n.ctx))
 		}
 	}
 }
@@ -292,7 +292,7 @@ func (n *node) order(id int) <-chan error {
 
 func (n *node) awaitWaiting(commits int) {
 	n.t.Helper()
-	n.await("commits wait", func() bool { return n.look().Waiting >= commits })
+	n.await("commits wait", func() bool { return n.check().Waiting >= commits })
 }
 
 // link is a cable to a server. Each direction passes so many more bytes, and loses the rest.
@@ -344,7 +344,7 @@ func carry(to, from net.Conn, budget *atomic.Int64) {
 func TestStartingClosedIsTakenBack(t *testing.T) {
 	tier.Lab(t)
 	a := newServer(t, "")
-	must(t, a.Open(a.ctx, false))
+	must(t, a.Promote(a.ctx, false))
 	a.setUp() // the template has no option files
 	a.do("RESET PERSIST read_only", "RESET PERSIST super_read_only")
 	steps, err := a.Setup(a.ctx, database.Plan{Group: "orders", Data: true})

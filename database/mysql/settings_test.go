@@ -71,31 +71,31 @@ func TestRelaySyncOfAnEarlierInitIsRemoved(t *testing.T) {
 	n.do(earlier...)
 	must(t, n.host.Stop(n.ctx))
 	n.start()
-	incarnation := n.look().Life
+	incarnation := n.check().RunID
 	for _, row := range []struct {
 		name                  string
-		before, sinceLook     []string
+		before, sinceCheck    []string
 		file, want, persisted string
 	}{
 		{name: "db init's, after a restart", before: []string{"SET PERSIST wait_timeout = 600"}, want: "10000", persisted: "10000"},
 		{name: "the operator's file has it too", before: earlier, file: "sync_relay_log = 1", want: "1", persisted: "1"},
-		{name: "the operator set another", before: earlier, sinceLook: []string{"SET GLOBAL sync_relay_log = 7"}, want: "7", persisted: "10000"},
+		{name: "the operator set another", before: earlier, sinceCheck: []string{"SET GLOBAL sync_relay_log = 7"}, want: "7", persisted: "10000"},
 		{name: "the operator set it", before: []string{"SET GLOBAL sync_relay_log = 1"}, want: "1", persisted: "10000"},
 		{name: "persisted before db init", before: append([]string{persist}, present...), want: "1", persisted: "1"},
 		{name: "persisted after db init", before: slices.Concat(earlier, []string{persist}), want: "1", persisted: "1"},
-		{name: "persisted after the look", before: earlier, sinceLook: []string{persist}, want: "1", persisted: "1"},
+		{name: "persisted after the look", before: earlier, sinceCheck: []string{persist}, want: "1", persisted: "1"},
 	} {
 		n.write("conf.d/own.cnf", "[mysqld]\n"+row.file+"\n")
 		n.do(row.before...)
 		*n.probe.relaySync = relaysync.Leftover{} // a new daemon
-		n.look()
-		n.do(row.sinceLook...)
-		must(t, n.Mend(n.ctx))
+		n.check()
+		n.do(row.sinceCheck...)
+		must(t, n.Fix(n.ctx))
 		persisted := n.get("SELECT variable_value FROM performance_schema.persisted_variables WHERE variable_name = 'sync_relay_log'")
 		if got := n.get("SELECT @@sync_relay_log"); got != row.want || persisted != row.persisted {
 			t.Errorf("%s: the value is %s, and %q is persisted", row.name, got, persisted)
 		}
-		if s := n.look(); s.Life != incarnation || strings.Contains(fmt.Sprint(s.Problems), "sync_relay_log") != (row.want == "1") {
+		if s := n.check(); s.RunID != incarnation || strings.Contains(fmt.Sprint(s.Problems), "sync_relay_log") != (row.want == "1") {
 			t.Errorf("%s: %+v", row.name, s)
 		}
 	}

@@ -23,13 +23,13 @@ func TestFormerStandbyIsShutOut(t *testing.T) {
 	fromB, fromC := a.linkFrom("127.0.0.2").peer, a.linkFrom("127.0.0.3").peer
 	both := []dbstate.Peer{b.peer, c.peer}
 	expect := func(standby dbstate.Peer, may ...dbstate.Peer) {
-		a.Expect(dbstate.Expected{Partner: standby, Members: both, MayAcknowledge: may})
+		a.Expect(dbstate.Expected{Standby: standby, Members: both, MayAcknowledge: may})
 	}
 	answering := func(count int) {
 		t.Helper()
 		a.await("the right members acknowledge", func() bool {
-			s := a.look()
-			if slices.ContainsFunc(s.Problems, func(p dbstate.Problem) bool { return p.Breaks || p.Warns && p.Code == problem.Stranger }) {
+			s := a.check()
+			if slices.ContainsFunc(s.Problems, func(p dbstate.Problem) bool { return p.Breaks || p.Warns && p.Code == problem.ForeignReplica }) {
 				t.Fatalf("%+v", s.Problems)
 			}
 			return len(s.Answering) == count && s.Unsure == ""
@@ -38,8 +38,8 @@ func TestFormerStandbyIsShutOut(t *testing.T) {
 	refused := func(n *node) {
 		t.Helper()
 		n.await("its login is refused", func() bool {
-			a.look()
-			return slices.ContainsFunc(n.look().Problems, func(p dbstate.Problem) bool { return strings.Contains(p.Text, "is locked") })
+			a.check()
+			return slices.ContainsFunc(n.check().Problems, func(p dbstate.Problem) bool { return strings.Contains(p.Text, "is locked") })
 		})
 	}
 	locked := func(n *node, want string) {
@@ -49,24 +49,24 @@ func TestFormerStandbyIsShutOut(t *testing.T) {
 		}
 	}
 	expect(dbstate.Peer{}, both...)
-	must(t, a.Open(ctx, false))
+	must(t, a.Promote(ctx, false))
 	must(t, b.Follow(ctx, fromB, true))
 	must(t, c.Follow(ctx, fromC, false))
-	must(t, a.Pair(ctx, b.peer))
+	must(t, a.EnableSync(ctx, b.peer))
 	expect(b.peer, b.peer)
 	answering(1)
 
 	t.Log("the standby freezes, and commits wait")
 	frozen := b.host.Find()
 	must(t, frozen.Signal(syscall.SIGSTOP))
-	b.await("it is frozen", func() bool { return !b.Look(ctx).Up })
+	b.await("it is frozen", func() bool { return !b.Check(ctx).Up })
 	ordered := a.order(1)
-	a.await("commits are stuck", func() bool { return len(a.look().Answering) == 0 })
+	a.await("commits are stuck", func() bool { return len(a.check().Answering) == 0 })
 	expect(dbstate.Peer{}, both...)
 	must(t, c.Follow(ctx, fromC, true))
 	answering(2)
 	began := time.Now()
-	must(t, a.Pair(ctx, c.peer))
+	must(t, a.EnableSync(ctx, c.peer))
 	t.Log("the proof took", time.Since(began))
 	must(t, <-ordered)
 	must(t, a.Upkeep(ctx, dbstate.LetMembersIn)) // the ledger has yet to name the standby
@@ -89,30 +89,30 @@ func TestFormerStandbyIsShutOut(t *testing.T) {
 	a.probe.replicas.learn(b.peer, identity{"frozen", "127.0.0.2"})
 	must(t, a.db.with(ctx, func(backup session, _ facts) error {
 		must(t, backup.Exec(ctx, "LOCK INSTANCE FOR BACKUP"))
-		if s := a.look(); s.Backup == "" {
+		if s := a.check(); s.Backup == "" {
 			t.Errorf("%+v", s)
 		}
-		must(t, a.Pair(ctx, c.peer))
+		must(t, a.EnableSync(ctx, c.peer))
 		return backup.Exec(ctx, "UNLOCK INSTANCE")
 	}))
 
 	t.Log("it is let in as an asynchronous replica")
 	followed := make(chan error, 1)
 	go func() { followed <- b.Follow(ctx, fromB, false) }()
-	b.await("it no longer acknowledges", func() bool { return !b.look().Acknowledges })
+	b.await("it no longer acknowledges", func() bool { return !b.check().Acknowledges })
 	expect(c.peer, c.peer)
-	a.await("it follows", func() bool { a.look(); return len(followed) > 0 })
+	a.await("it follows", func() bool { a.check(); return len(followed) > 0 })
 	must(t, <-followed)
 	locked(a, "")
 
 	t.Log("without a standby in the ledger, both acknowledge")
 	expect(dbstate.Peer{}, both...)
-	a.await("all are let in", func() bool { return !slices.Contains(a.look().Due, dbstate.LetMembersIn) })
+	a.await("all are let in", func() bool { return !slices.Contains(a.check().Due, dbstate.LetMembersIn) })
 	must(t, b.Follow(ctx, fromB, true))
 	answering(2)
 	_, err := a.CommitHeartbeat(ctx, dbstate.Heartbeat{Data: "shop", Number: 1})
 	must(t, err)
-	must(t, a.Pair(ctx, b.peer))
+	must(t, a.EnableSync(ctx, b.peer))
 	expect(b.peer, both...)
 	refused(c)
 	if err := c.Follow(ctx, fromC, true); err == nil || ctx.Err() != nil {
@@ -120,10 +120,10 @@ func TestFormerStandbyIsShutOut(t *testing.T) {
 	}
 
 	t.Log("a former primary keeps no lock")
-	must(t, a.Close(ctx, true))
-	_, err = b.Complete(ctx)
+	must(t, a.Demote(ctx, true))
+	_, err = b.CatchUp(ctx)
 	must(t, err)
-	must(t, b.Open(ctx, false))
+	must(t, b.Promote(ctx, false))
 	must(t, a.Follow(ctx, b.peer, true))
 	locked(a, "")
 }
@@ -136,13 +136,13 @@ func TestNoSocketIsClosedUnderTheAcknowledgementReader(t *testing.T) {
 	a, replicas := newServer(t, ""), []*node{newServer(t, ""), newServer(t, "")}
 	links := []dbstate.Peer{a.linkFrom("127.0.0.2").peer, a.linkFrom("127.0.0.3").peer}
 	ctx, both := a.ctx, []dbstate.Peer{replicas[0].peer, replicas[1].peer}
-	must(t, a.Open(ctx, false))
-	var writer sync.WaitGroup
-	defer writer.Wait()
+	must(t, a.Promote(ctx, false))
+	var primary sync.WaitGroup
+	defer primary.Wait()
 	writing, stop := context.WithCancel(ctx)
 	defer stop()
-	defer func() { must(t, a.Unpair(ctx)) }()
-	writer.Go(func() {
+	defer func() { must(t, a.DisableSync(ctx)) }()
+	primary.Go(func() {
 		for n := 1; writing.Err() == nil; n++ {
 			if err := <-a.order(n); err != nil {
 				t.Error(err)
@@ -156,16 +156,16 @@ func TestNoSocketIsClosedUnderTheAcknowledgementReader(t *testing.T) {
 		a.Expect(dbstate.Expected{Members: both, MayAcknowledge: both})
 		must(t, replicas[next].Follow(ctx, links[next], true))
 		began := time.Now()
-		must(t, a.Pair(ctx, both[next]))
+		must(t, a.EnableSync(ctx, both[next]))
 		longest = max(longest, time.Since(began))
-		a.Expect(dbstate.Expected{Partner: both[next], Members: both, MayAcknowledge: both[next : next+1]})
+		a.Expect(dbstate.Expected{Standby: both[next], Members: both, MayAcknowledge: both[next : next+1]})
 		must(t, replicas[former].db.with(ctx, func(c session, f facts) error { return c.setAcknowledging(ctx, f, false) }))
 		must(t, a.Upkeep(ctx, dbstate.LetMembersIn))
 	}
 	stop()
-	writer.Wait()
+	primary.Wait()
 	began := time.Now()
-	must(t, a.Unpair(ctx))
+	must(t, a.DisableSync(ctx))
 	t.Logf("the longest proof took %v, and the switch to asynchronous commits %v", longest, time.Since(began))
 	if n := a.get("SELECT COUNT(*) FROM performance_schema.error_log WHERE data LIKE '%MY-001158%'"); n != "0" {
 		t.Errorf("the server logged %s read errors", n)

@@ -65,7 +65,7 @@ func (r *role) Drain(ctx context.Context) error {
 	})
 }
 
-func (r *role) WatchPartner(ctx context.Context, standby dbstate.Peer) (database.PartnerWatch, error) {
+func (r *role) OpenStandbyWatch(ctx context.Context, standby dbstate.Peer) (database.StandbyWatch, error) {
 	there, err := r.host.Dial(ctx, standby)
 	if err != nil {
 		return nil, err
@@ -82,7 +82,7 @@ func (r *role) WatchPartner(ctx context.Context, standby dbstate.Peer) (database
 		late, err := session{there}.value(ctx, "WAIT_FOR_EXECUTED_GTID_SET(?, 1)", at)
 		return late == "0", err
 	}
-	return &mysqlbase.PartnerWatch{Host: r.host, There: there, Written: "SELECT @@global.gtid_executed AS at", Applied: applied}, nil
+	return &mysqlbase.StandbyWatch{Host: r.host, There: there, Written: "SELECT @@global.gtid_executed AS at", Applied: applied}, nil
 }
 
 func (r *role) PrepareSwap(ctx context.Context) error {

@@ -95,7 +95,7 @@ func (db connections) certificateProblems(f facts) []dbstate.Problem {
 		return nil
 	}
 	const text = "the server has no certificate, or its generated one expires; solevip creates one for replication"
-	return []dbstate.Problem{{Code: problem.BeingMended, Mendable: true, Text: text}}
+	return []dbstate.Problem{{Code: problem.BeingFixed, Fixable: true, Text: text}}
 }
 
 // fixCertificate leaves the generated files as they are. It takes over their key, so members that

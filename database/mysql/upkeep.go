@@ -40,7 +40,7 @@ func (r *replication) Upkeep(ctx context.Context, task dbstate.Task) error {
 		return errors.ErrUnsupported
 	}
 	if f, err := r.db.variables(ctx); err != nil || f.on("read_only") {
-		return cmp.Or(err, mysqlbase.ErrClosed)
+		return cmp.Or(err, mysqlbase.ErrReadOnly)
 	}
 	return run(ctx)
 }
@@ -111,7 +111,7 @@ func (r *replication) acceptOffers(ctx context.Context) error {
 // commitEmpty checks read_only itself, because super_read_only lets an empty transaction pass.
 func (c session) commitEmpty(ctx context.Context, gtid string) error {
 	if readOnly, err := c.value(ctx, "@@global.read_only"); readOnly != "0" {
-		return cmp.Or(err, mysqlbase.ErrClosed)
+		return cmp.Or(err, mysqlbase.ErrReadOnly)
 	}
 	err := c.Do(ctx, "SET gtid_next = "+mysqlbase.Quote(gtid), "BEGIN", mysqlbase.HeartbeatCommit, "SET gtid_next = AUTOMATIC")
 	if err != nil {

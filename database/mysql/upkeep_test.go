@@ -13,7 +13,7 @@ import (
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
-func TestLookReportsAForeignReplicaAndUpkeepEvictsIt(t *testing.T) {
+func TestCheckReportsAForeignReplicaAndUpkeepEvictsIt(t *testing.T) {
 	tier.Lab(t)
 	a, b, l := newPair(t, "")
 	a.expect(b, l)
@@ -21,7 +21,7 @@ func TestLookReportsAForeignReplicaAndUpkeepEvictsIt(t *testing.T) {
 	foreign := newServer(t, "")
 	must(t, foreign.Follow(foreign.ctx, a.peer, true))
 	acks := func() (seen *dbstate.Acks) {
-		a.await("a check is complete", func() bool { seen = a.Look(a.ctx).Acks; return seen != nil })
+		a.await("a check is complete", func() bool { seen = a.Check(a.ctx).Acks; return seen != nil })
 		return seen
 	}
 	const footprint = `SELECT CONCAT(@@gtid_executed, ' ', GROUP_CONCAT(id ORDER BY id)) FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%'`
@@ -40,7 +40,7 @@ func TestLookReportsAForeignReplicaAndUpkeepEvictsIt(t *testing.T) {
 	if seen := acks(); seen.Foreign != "" || seen.Evicted == 0 {
 		t.Errorf("after the eviction: %+v", seen)
 	}
-	foreign.await("it has stopped", func() bool { return !foreign.look().Connected })
+	foreign.await("it has stopped", func() bool { return !foreign.check().Connected })
 	a.await("the standby confirms", func() bool { return a.Upkeep(a.ctx, dbstate.Confirm) == nil })
 
 	if acks(); a.probe.replicas.evictionProblems() == nil {
@@ -56,7 +56,7 @@ func TestLookReportsAForeignReplicaAndUpkeepEvictsIt(t *testing.T) {
 	if err := a.Upkeep(a.ctx, dbstate.CancelWaits); !errors.Is(err, errors.ErrUnsupported) {
 		t.Errorf("a task of another kind: %v", err)
 	}
-	if err := b.Upkeep(b.ctx, dbstate.RecordEvents); !errors.Is(err, mysqlbase.ErrClosed) {
+	if err := b.Upkeep(b.ctx, dbstate.RecordEvents); !errors.Is(err, mysqlbase.ErrReadOnly) {
 		t.Errorf("a task on a replica: %v", err)
 	}
 }
@@ -75,7 +75,7 @@ func TestAcceptOffersEndsWhileItsCommitWaits(t *testing.T) {
 	ctx, cancel := context.WithCancel(a.ctx)
 	ended := make(chan error, 1)
 	go func() { ended <- a.Upkeep(ctx, dbstate.AcceptOffers) }()
-	a.await("the commit waits", func() bool { return a.Look(a.ctx).Waiting > 0 })
+	a.await("the commit waits", func() bool { return a.Check(a.ctx).Waiting > 0 })
 	cancel()
 	a.await("the task ends", func() bool { return len(ended) > 0 })
 	if err := <-ended; !errors.Is(err, context.Canceled) {
@@ -97,10 +97,10 @@ func TestEvictSparesTheNextStandby(t *testing.T) {
 	for _, m := range members {
 		a.probe.replicas.learn(m, identity{uuid: "before a rebuild"})
 	}
-	a.Expect(dbstate.Expected{Partner: previous, Members: members})
+	a.Expect(dbstate.Expected{Standby: previous, Members: members})
 	go func() {
 		if conn, err := hung.Accept(); err == nil {
-			a.Expect(dbstate.Expected{Partner: b.peer, Members: members})
+			a.Expect(dbstate.Expected{Standby: b.peer, Members: members})
 			conn.Close()
 		}
 	}()
@@ -113,8 +113,8 @@ func TestEvictSparesTheNextStandby(t *testing.T) {
 func TestEventsAreNotRecordedWhileNobodyAcknowledges(t *testing.T) {
 	tier.Lab(t)
 	a := newServer(t, "")
-	must(t, a.Open(a.ctx, true))
-	if err := a.Upkeep(a.ctx, dbstate.RecordEvents); !errors.Is(err, mysqlbase.ErrWouldWait) || a.look().Waiting > 0 {
+	must(t, a.Promote(a.ctx, true))
+	if err := a.Upkeep(a.ctx, dbstate.RecordEvents); !errors.Is(err, mysqlbase.ErrWouldWait) || a.check().Waiting > 0 {
 		t.Errorf("a commit may block the first base backup: %v", err)
 	}
 }

@@ -101,7 +101,7 @@ func (a *account) create(ctx context.Context, c *session, shared bool) error {
 type correction func(context.Context) error
 
 // compare changes nothing. A server whose password is in the table keeps its unrestricted rules.
-func (a *account) compare(ctx context.Context, c *session) (is accounts.Standing, todo []correction, err error) {
+func (a *account) compare(ctx context.Context, c *session) (is accounts.Condition, todo []correction, err error) {
 	tabled, err := pgrole.PasswordInTable(ctx, c)
 	if err != nil {
 		return is, nil, err
@@ -110,7 +110,7 @@ func (a *account) compare(ctx context.Context, c *session) (is accounts.Standing
 	if err != nil {
 		return is, nil, err
 	}
-	is.Writer, is.InTable = r["standby"] == "f", tabled != ""
+	is.Primary, is.InTable = r["standby"] == "f", tabled != ""
 	if rules, err := a.conns.access().Plan(ctx, c, is.InTable); err == nil { // a file with a mistake is reported elsewhere
 		if is.Lockout = rules.Lockout; rules.Changed && !rules.Opens {
 			todo = append(todo, func(ctx context.Context) error { return a.conns.access().Write(ctx, c, rules.File) })
@@ -120,7 +120,7 @@ func (a *account) compare(ctx context.Context, c *session) (is accounts.Standing
 		if !a.pg.data().HasPassword(password, a.pg.o.Port) {
 			todo = append(todo, func(ctx context.Context) error { return a.updatePassword(ctx, c, password) })
 		}
-		if want := a.verifierOf(password); is.Writer && r["verifier"] != "" && r["verifier"] != want {
+		if want := a.verifierOf(password); is.Primary && r["verifier"] != "" && r["verifier"] != want {
 			todo = append(todo, func(ctx context.Context) error { // the synchronous standby may need this to connect
 				return a.runUnlogged(ctx, "SET synchronous_commit = local", "ALTER ROLE "+pgrole.Name+" PASSWORD "+pgsql.Quote(want))
 			})
@@ -142,7 +142,7 @@ func (a *account) accept(ctx context.Context, c *session) error {
 }
 
 func (a *account) problems(ctx context.Context, c *session) []dbstate.Problem {
-	return a.accounts.Problems(func() (accounts.Standing, error) {
+	return a.accounts.Problems(func() (accounts.Condition, error) {
 		is, _, err := a.compare(ctx, c)
 		return is, err
 	})

@@ -29,7 +29,7 @@ func TestKeptRowsRunNoFunctionOfATablesOwner(t *testing.T) {
 	b.leave()
 	a.unconfirmed("SET ROLE tenant", "INSERT INTO s.casts VALUES ('kept')", "INSERT INTO s.indexed VALUES (1)")
 	must(t, a.Kill(a.ctx()))
-	must(t, b.Open(b.ctx(), false))
+	must(t, b.Promote(b.ctx(), false))
 	must(t, a.Start(a.ctx(), database.Replica))
 	a.rejoin(b)
 	if rows := a.keptText("rows.txt"); !strings.Contains(rows, "s.casts (kept)") || !strings.Contains(rows, "s.indexed: its rows") || strings.Contains(rows, "the function ran") {
@@ -107,7 +107,7 @@ func TestKeptRowsOfOtherEncodings(t *testing.T) {
 		in(encoding, "SET synchronous_commit = local", `INSERT INTO public."`+name+`" VALUES ('`+name+`')`)
 	}
 	must(t, a.Kill(a.ctx()))
-	must(t, b.Open(b.ctx(), false))
+	must(t, b.Promote(b.ctx(), false))
 	must(t, a.Start(a.ctx(), database.Replica))
 	a.rejoin(b)
 	for _, want := range []string{`bürLATIN1.public."größe" (größe)`, `bürUTF8.public."größe" (größe)`,

@@ -266,7 +266,7 @@ func (ar *archive) retry(ctx context.Context, c *session) error {
 	}
 	_, started := ar.retries.Start(context.Background(), "archive", func(ctx context.Context) {
 		late := backlog.Late{Data: ar.pg.o.Data, Archive: archive}
-		helped, err := late.Mend(ctx, a.Failing, inherited, func() error { return logs{pg: ar.pg}.keepUnarchived(ctx, a.Failing) })
+		helped, err := late.Fix(ctx, a.Failing, inherited, func() error { return logs{pg: ar.pg}.keepUnarchived(ctx, a.Failing) })
 		if a.Failing != "" { // a reload wakes the archiver, which pauses for a minute after failures
 			ctx, cancel := context.WithTimeout(ctx, commandTime)
 			defer cancel()

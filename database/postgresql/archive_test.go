@@ -45,8 +45,8 @@ func (s shelf) restore() string {
 func (n *node) tendUntil(what string, is func(dbstate.State) bool) {
 	n.t.Helper()
 	n.sees(what, func(s dbstate.State) bool {
-		if slices.ContainsFunc(s.Problems, func(p dbstate.Problem) bool { return p.Mendable }) {
-			must(n.t, n.Mend(n.ctx()))
+		if slices.ContainsFunc(s.Problems, func(p dbstate.Problem) bool { return p.Fixable }) {
+			must(n.t, n.Fix(n.ctx()))
 		}
 		return is(s)
 	})
@@ -75,14 +75,14 @@ func (s shelf) fills(n *node, first string) {
 	})
 }
 
-func (n *node) beat() {
+func (n *node) heartbeat() {
 	n.t.Helper()
-	_, err := n.CommitHeartbeat(n.ctx(), beat(1))
+	_, err := n.CommitHeartbeat(n.ctx(), heartbeat(1))
 	must(n.t, err)
 }
 
-// TestTheNextWriterArchivesTheBacklog, without the former one.
-func TestTheNextWriterArchivesTheBacklog(t *testing.T) {
+// TestTheNextPrimaryArchivesTheBacklog, without the former one.
+func TestTheNextPrimaryArchivesTheBacklog(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	library := func(s shelf) []string {
@@ -106,9 +106,9 @@ func TestTheNextWriterArchivesTheBacklog(t *testing.T) {
 			first := a.switchLog()
 			a.switchLog()
 			if c.planned {
-				must(t, a.Close(a.ctx(), true))
+				must(t, a.Demote(a.ctx(), true))
 			} else {
-				a.beat()
+				a.heartbeat()
 				must(t, a.Kill(a.ctx()))
 			}
 			s.recover()
@@ -143,7 +143,7 @@ func TestAFileThatIsInheritedInVain(t *testing.T) {
 			a, b := newPair(t, settings...)
 			a.awaitFile(s.dir + "/" + a.switchLog())
 			a.await("all is archived", func() bool { return len(a.pg.readyFiles()) == 0 })
-			a.beat()
+			a.heartbeat()
 			twice := a.switchLog()
 			a.do("INSERT INTO public.orders VALUES (1, 'both')")
 			a.awaitFile(s.dir + "/" + twice)
@@ -152,27 +152,27 @@ func TestAFileThatIsInheritedInVain(t *testing.T) {
 			b.switchLog()
 			s.fills(b, twice)
 			b.tendUntil("its archiver has nothing left", func(dbstate.State) bool { return len(b.pg.readyFiles()) == 0 })
-			if reports(b.look(), problem.ArchiveGap) != (c.hidden && !c.restores) {
-				t.Errorf("%+v", b.look().Problems)
+			if reports(b.check(), problem.ArchiveGap) != (c.hidden && !c.restores) {
+				t.Errorf("%+v", b.check().Problems)
 			}
 		})
 	}
 }
 
-// TestWhatOnlyTheFormerWriterHas is reported by both, and archived when the archive works again.
-func TestWhatOnlyTheFormerWriterHas(t *testing.T) {
+// TestWhatOnlyTheFormerPrimaryHas is reported by both, and archived when the archive works again.
+func TestWhatOnlyTheFormerPrimaryHas(t *testing.T) {
 	tier.Lab(t)
 	s := newShelf(t)
 	s.fail()
 	a, b := newPair(t, "archive_mode = on", s.command(), s.restore())
 	first := a.switchLog()
 	a.switchLog()
-	a.beat()
+	a.heartbeat()
 	must(t, a.Kill(a.ctx()))
-	_, err := b.Complete(b.ctx())
+	_, err := b.CatchUp(b.ctx())
 	must(t, err)
 	must(t, os.Remove(b.pg.data().WALPath(first)))
-	must(t, b.Open(b.ctx(), false))
+	must(t, b.Promote(b.ctx(), false))
 	a.followsAsItIs(b)
 	for _, n := range []*node{a, b} {
 		n.sees("it reports the gap", func(s dbstate.State) bool { return reports(s, problem.ArchiveGap) })

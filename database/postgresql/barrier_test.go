@@ -51,9 +51,9 @@ func TestAPromotionWaitsForNoStalledProcess(t *testing.T) {
 			idle := b.begin("SELECT")
 			stall(t, a, b)
 			must(t, a.Kill(a.ctx()))
-			_, err := b.Complete(b.within())
+			_, err := b.CatchUp(b.within())
 			must(t, err)
-			must(t, b.Open(b.within(), false))
+			must(t, b.Promote(b.within(), false))
 			if _, err := idle.Exec(b.ctx(), "INSERT INTO orders VALUES (1)").ReadAll(); err != nil {
 				t.Errorf("a healthy session after the promotion: %v", err)
 			}

@@ -29,11 +29,11 @@ type connections struct {
 
 	// A step or a heartbeat may wait for long, so each has its own connection. The progress poll
 	// must not wait, so it has one too, unless the server is full. The server logs only steps.
-	steps, beats, checks, polls *pgsql.Pool
-	peers                       kept.Peers
-	ways                        peertls.Chooser
-	heartbeatPID                atomic.Uint32 // the backend that commits a heartbeat now, or 0
-	torn                        replstate.TornWatch
+	steps, heartbeats, checks, polls *pgsql.Pool
+	peers                            kept.Peers
+	ways                             peertls.Chooser
+	heartbeatPID                     atomic.Uint32 // the backend that commits a heartbeat now, or 0
+	torn                             replstate.TornWatch
 }
 
 // pause is the interval for polling something that will happen soon.
@@ -54,12 +54,12 @@ func newConnections(pg *instance, store *accounts.Store) *connections {
 	return &connections{
 		pg: pg, accounts: store,
 		steps: pgsql.NewPool(server, ""), checks: pgsql.NewPool(server, metering), polls: pgsql.NewPool(server, metering),
-		beats: pgsql.NewPool(server, unlogged+"SET lock_timeout = 0; SET application_name = "+pgsql.Quote(pgsql.HeartbeatSession)),
+		heartbeats: pgsql.NewPool(server, unlogged+"SET lock_timeout = 0; SET application_name = "+pgsql.Quote(pgsql.HeartbeatSession)),
 	}
 }
 
 func (cs *connections) pools() []*pgsql.Pool {
-	return []*pgsql.Pool{cs.checks, cs.steps, cs.beats, cs.polls}
+	return []*pgsql.Pool{cs.checks, cs.steps, cs.heartbeats, cs.polls}
 }
 
 // session takes the connection for steps, to be closed by the caller.
@@ -94,7 +94,7 @@ func (cs *connections) wrap(c *pgsql.Session, err error) (*session, error) {
 // logins may be slow.
 func (cs *connections) warm() {
 	cs.steps.Warm()
-	cs.beats.Warm()
+	cs.heartbeats.Warm()
 	cs.peers.Sweep()
 }
 

@@ -57,7 +57,7 @@ func TestAFullServerIsSteered(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t)
 	a.do("CREATE TABLE public.large AS SELECT n, repeat('x', 500) FROM generate_series(1, 5000) AS n")
-	_, err := b.Complete(b.ctx())
+	_, err := b.CatchUp(b.ctx())
 	must(t, err)
 	a.unconfirmed("INSERT INTO public.orders VALUES (1, 'a')", "DELETE FROM public.large WHERE n % 3 = 0")
 	must(t, a.Kill(a.ctx()))
@@ -69,8 +69,8 @@ func TestAFullServerIsSteered(t *testing.T) {
 	b.sees("the warning", warnsOf(problem.ConnectionsFull))
 	must(t, a.Start(a.ctx(), database.Replica))
 	must(t, a.Follow(a.ctx(), b.peer, true))
-	must(t, b.Pair(b.ctx(), a.peer))
-	_, err = b.CommitHeartbeat(b.ctx(), beat(1))
+	must(t, b.EnableSync(b.ctx(), a.peer))
+	_, err = b.CommitHeartbeat(b.ctx(), heartbeat(1))
 	must(t, err)
 	const data = "SELECT (SELECT string_agg(who, '') FROM public.orders) || count(*) FROM public.large"
 	a.await("it has the writer's data", func() bool { return a.get(data) == "b5000" })
@@ -79,12 +79,12 @@ func TestAFullServerIsSteered(t *testing.T) {
 	}
 
 	must(t, a.Kill(a.ctx()))
-	ended := b.beatInVain(b.ctx(), 2)
-	must(t, b.Unpair(b.ctx()))
+	ended := b.heartbeatInVain(b.ctx(), 2)
+	must(t, b.DisableSync(b.ctx()))
 	if err := <-ended; err != nil && !errors.Is(err, database.ErrUnconfirmed) {
 		t.Error(err)
 	}
-	must(t, b.Close(b.ctx(), true))
+	must(t, b.Demote(b.ctx(), true))
 }
 
 // TestSlowLoginsAreNoDeath: no step needs a login, and no time-out costs a connection.
@@ -94,7 +94,7 @@ func TestSlowLoginsAreNoDeath(t *testing.T) {
 	if a.get("current_setting('server_version_num')::int >= 140000") == "true" {
 		a.change("ALTER SYSTEM SET idle_session_timeout = '1s'")
 	}
-	_, err := a.CommitHeartbeat(a.ctx(), beat(1))
+	_, err := a.CommitHeartbeat(a.ctx(), heartbeat(1))
 	must(t, err)
 	a.change("ALTER SYSTEM SET pre_auth_delay = 60")
 	step := a.get("pg_backend_pid()")
@@ -104,7 +104,7 @@ func TestSlowLoginsAreNoDeath(t *testing.T) {
 		t.Error("the query wasn't given up")
 	}
 	a.await("the warning", func() bool {
-		s := a.Look(a.ctx())
+		s := a.Check(a.ctx())
 		if s.Hangs || !s.Up && s.Process == dbstate.ProcessGone {
 			t.Fatalf("%+v", s)
 		}
@@ -112,10 +112,10 @@ func TestSlowLoginsAreNoDeath(t *testing.T) {
 	})
 	quick, cancel := context.WithTimeout(a.ctx(), 45*time.Second) // less than a login
 	defer cancel()
-	must(t, a.Unpair(quick))
-	must(t, a.Pair(quick, b.peer))
-	must(t, a.Mend(quick))
-	_, err = a.CommitHeartbeat(quick, beat(2))
+	must(t, a.DisableSync(quick))
+	must(t, a.EnableSync(quick, b.peer))
+	must(t, a.Fix(quick))
+	_, err = a.CommitHeartbeat(quick, heartbeat(2))
 	must(t, errors.Join(err, quick.Err()))
 	if now := a.get("pg_backend_pid()"); now != step {
 		t.Errorf("the connection for steps was %s, and is %s", step, now)
@@ -123,18 +123,18 @@ func TestSlowLoginsAreNoDeath(t *testing.T) {
 
 	a.restartDaemon(func() {})
 	first := a.pg.postmaster()
-	if s := a.Look(a.ctx()); s.Up || s.Process != dbstate.ProcessUnknown {
+	if s := a.Check(a.ctx()); s.Up || s.Process != dbstate.ProcessUnknown {
 		t.Errorf("a server that only keeps solevip waiting: %+v", s)
 	}
 	brief, cancel = context.WithTimeout(a.ctx(), 5*pause)
 	defer cancel()
-	if a.Start(brief, database.Writer); !first.Runs() {
+	if a.Start(brief, database.Primary); !first.Runs() {
 		t.Error("a start has killed it")
 	}
 }
 
-// TestALateLookKeepsTheServerUp: and a session that hangs alone is replaced.
-func TestALateLookKeepsTheServerUp(t *testing.T) {
+// TestALateCheckKeepsTheServerUp: and a session that hangs alone is replaced.
+func TestALateCheckKeepsTheServerUp(t *testing.T) {
 	tier.Lab(t)
 	a := lone(t)
 	a.await("the last answer stands in", func() bool {
@@ -145,7 +145,7 @@ func TestALateLookKeepsTheServerUp(t *testing.T) {
 		c.Close()
 		must(t, process.Signal(syscall.SIGSTOP))
 		defer process.Signal(syscall.SIGCONT)
-		s := a.Look(a.ctx())
+		s := a.Check(a.ctx())
 		a.change()
 		return s.Up && s.Writable && s.Unsure != ""
 	})
@@ -167,7 +167,7 @@ func TestAPostmasterThatAcceptsNobodyHangs(t *testing.T) {
 	if err := <-held; err != nil {
 		need.Missing(t, "needs ptrace: %v", err)
 	}
-	a.await("it hangs", func() bool { s := a.Look(a.ctx()); return !s.Up && s.Hangs && s.Process == dbstate.ProcessRuns })
+	a.await("it hangs", func() bool { s := a.Check(a.ctx()); return !s.Up && s.Hangs && s.Process == dbstate.ProcessRuns })
 	held <- nil
 	a.change()
 }
@@ -204,7 +204,7 @@ func TestABusyCheckpointer(t *testing.T) {
 	a.do("CHECKPOINT")
 	const checkpoint = "SELECT checkpoint_lsn FROM pg_control_checkpoint()"
 	before := a.get(checkpoint)
-	must(t, a.Pair(a.ctx(), b.peer))
+	must(t, a.EnableSync(a.ctx(), b.peer))
 	a.awaitBackground() // and nothing that it has begun makes one
 	if a.get(checkpoint) != before {
 		t.Error("the pairing has made a checkpoint")
@@ -212,18 +212,18 @@ func TestABusyCheckpointer(t *testing.T) {
 	orders := a.shop(2)
 	checkpointer := a.checkpointer()
 	must(t, checkpointer.Signal(syscall.SIGSTOP))
-	must(t, a.Pair(a.ctx(), b.peer)) // commits that wait are the proof
+	must(t, a.EnableSync(a.ctx(), b.peer)) // commits that wait are the proof
 	must(t, b.Kill(b.ctx()))
-	must(t, a.Unpair(a.ctx()))
+	must(t, a.DisableSync(a.ctx()))
 	orders.more(20)
 
 	t.Log("a new daemon goes on with that")
 	a.restartDaemon(func() {})
-	a.sees("commits wait in vain", func(s dbstate.State) bool { return named(s, "only after the running checkpoint").Mendable })
+	a.sees("commits wait in vain", func(s dbstate.State) bool { return named(s, "only after the running checkpoint").Fixable })
 	orders.more(20) // by the task alone
 	a.upkeep.Stop()
-	a.await("commits wait again", func() bool { return a.Server.Look(a.ctx()).Waiting == 2 })
-	must(t, a.Mend(a.ctx()))
+	a.await("commits wait again", func() bool { return a.Server.Check(a.ctx()).Waiting == 2 })
+	must(t, a.Fix(a.ctx()))
 	orders.more(20)
 
 	t.Log("no wait is cancelled once there is a partner again")
@@ -245,5 +245,5 @@ func TestASetupDoesNotHoldUpASmartShutdown(t *testing.T) {
 	must(t, err)
 	restart := a.installer.restart(a.ctx(), database.Plan{}, f, nil)
 	a.beginSmartShutdown()
-	a.await("the server ends", func() bool { return !restart.Look(a.ctx()).Up && !restart.Runs() })
+	a.await("the server ends", func() bool { return !restart.Check(a.ctx()).Up && !restart.Runs() })
 }

@@ -31,8 +31,8 @@ func TestContract(t *testing.T) {
 			contract.WaitsByName:      "synchronous_standby_names has one name",
 		},
 		Lab: []string{
-			"Open can make commits wait for a replica",
-			"Complete applies what was received before a restart",
+			"Promote can make commits wait for a replica",
+			"CatchUp applies what was received before a restart",
 			"a former primary rejoins with every acknowledged row",
 			"Detach leaves a primary and an asynchronous replica",
 		},

@@ -34,7 +34,7 @@ func TestThePrimaryKnowsOfARewind(t *testing.T) {
 	done, seen := make(chan error, 1), false
 	go func() { done <- a.Follow(a.ctx(), b.peer, true) }()
 	for rewinds := &a.replication.rewinder.lifecycle.rewinds; len(done) == 0; time.Sleep(5 * time.Millisecond) {
-		before, is, interrupted := rewinds.Load(), feeds(), a.Look(a.ctx()).Rebuild.RewindInterrupted
+		before, is, interrupted := rewinds.Load(), feeds(), a.Check(a.ctx()).Rebuild.RewindInterrupted
 		if seen = seen || is; before && !is && rewinds.Load() || interrupted {
 			t.Fatalf("during the rewind, the primary knows of it: %v; it counts as interrupted: %v", is, interrupted)
 		}
@@ -53,7 +53,7 @@ func TestErrantTransactionsAreJudgedWithoutThePrimarysWAL(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			a, b, _, waiting := lonely(t)
 			if acknowledged {
-				must(t, a.Unpair(a.ctx()))
+				must(t, a.DisableSync(a.ctx()))
 				waiting.more(1)
 			}
 			must(t, a.Kill(a.ctx()))
@@ -64,7 +64,7 @@ func TestErrantTransactionsAreJudgedWithoutThePrimarysWAL(t *testing.T) {
 			must(t, a.Start(a.ctx(), database.Replica))
 			err := a.Follow(a.ctx(), b.peer, true)
 			_, missing := errors.AsType[dbstate.LogMissing](err)
-			_, errant := errors.AsType[*database.Extra](err)
+			_, errant := errors.AsType[*database.Errant](err)
 			saved, _ := filepath.Glob(a.pg.o.Data + "-extra-*/rows.txt")
 			if errant != acknowledged || missing == acknowledged || missing && len(saved) != 1 {
 				t.Errorf("it follows with %v, and has saved %v", err, saved)
@@ -78,15 +78,15 @@ func TestAWriteByHandIsFoundWithoutThePrimarysWAL(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t)
 	a.do("ALTER SYSTEM SET max_slot_wal_keep_size = 0", "SELECT pg_reload_conf()")
-	must(t, a.Unpair(a.ctx()))
+	must(t, a.DisableSync(a.ctx()))
 	must(t, b.replication.rewinder.process.Shutdown(b.ctx()))
 	must(t, os.Remove(b.pg.data().Path(datadir.StandbyFile)))
 	must(t, b.replication.rewinder.process.launch(b.ctx()))
-	b.await("it is writable", func() bool { return b.Look(b.ctx()).Writable })
+	b.await("it is writable", func() bool { return b.Check(b.ctx()).Writable })
 	b.do("SET synchronous_commit = local", "INSERT INTO public.orders VALUES (7000000, 'by hand')")
 	a.writeOn(6)
 	err := b.Follow(b.ctx(), a.peer, false)
-	if _, errant := errors.AsType[*database.Extra](err); !errant {
+	if _, errant := errors.AsType[*database.Errant](err); !errant {
 		t.Errorf("it follows with %v", err)
 	}
 }
@@ -107,7 +107,7 @@ func TestAServerThatAwaitsWALNamesItsSource(t *testing.T) {
 	must(t, b.pg.data().Write("backup_label", label)) // the end of this backup is in no WAL
 	must(t, rw.process.launch(b.ctx()))
 	b.await("it names its source", func() bool {
-		state := b.Look(b.ctx())
+		state := b.Check(b.ctx())
 		return !state.Up && state.Rebuild.AwaitsLogFrom == a.peer.Address
 	})
 }

@@ -22,8 +22,8 @@ const lastCheckpointTime = 3 * time.Second
 // quitTime is how long a server may take to end after that.
 const quitTime = 5 * time.Second
 
-// Close stops a primary, and leaves a standby as it is.
-func (r *role) Close(ctx context.Context, patient bool) error {
+// Demote stops a primary, and leaves a standby as it is.
+func (r *role) Demote(ctx context.Context, patient bool) error {
 	if r.lifecycle.lingers() || !r.pg.runs() && !pgsql.Listens(r.pg.endpoint().Socket()) {
 		return nil
 	}
@@ -52,8 +52,8 @@ func (r *role) shutDown(ctx context.Context, patient bool) error {
 	stop := r.process.shutdown()
 	stop.Within = lastCheckpointTime
 	if patient && !standby {
-		life := postmaster.Life{First: stop.Postmaster, Checkpointer: r.pg.kernel().Child(all[0][0]["checkpointer"])}
-		stop.Done = func() bool { return r.pg.kernel().Emptied(life) }
+		run := postmaster.Run{First: stop.Postmaster, Checkpointer: r.pg.kernel().Child(all[0][0]["checkpointer"])}
+		stop.Done = func() bool { return r.pg.kernel().Emptied(run) }
 		// The server lists a setting that needs a restart as an error, also one that was removed.
 		changed, err := c.Rows(ctx, "SELECT name FROM pg_file_settings WHERE error IS NOT NULL")
 		r.lifecycle.sameLimits.Store(err == nil && len(changed) == 0)
@@ -68,7 +68,7 @@ func (r *role) shutDown(ctx context.Context, patient bool) error {
 	}
 	for _, row := range senders {
 		if row["partner"] == "t" {
-			stop.Partner = append(stop.Partner, r.pg.kernel().Child(row["pid"]))
+			stop.Standby = append(stop.Standby, r.pg.kernel().Child(row["pid"]))
 		} else {
 			r.pg.o.Log.Warn("demoting the primary disconnects a backup tool or an asynchronous replica", "name", row["name"])
 		}
@@ -93,8 +93,8 @@ func (c *session) handOver(ctx context.Context) error {
 	return nil
 }
 
-// Reopen only ends a drain. A shutdown that has begun can't be cancelled.
-func (r *role) Reopen(ctx context.Context) error {
+// UndoDemote only ends a drain. A shutdown that has begun can't be cancelled.
+func (r *role) UndoDemote(ctx context.Context) error {
 	return r.conns.withFacts(ctx, func(c *session, f replstate.Facts) error {
 		if f.Standby() {
 			return errors.New("the server has restarted since it was demoted")

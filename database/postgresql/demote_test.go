@@ -34,19 +34,19 @@ func TestClose(t *testing.T) {
 	a.await("a client is busy", func() bool {
 		return a.get("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'") == "1"
 	})
-	must(t, a.Close(a.ctx(), false))
+	must(t, a.Demote(a.ctx(), false))
 	if err := <-busy; err == nil {
 		t.Error("a write goes on")
 	}
 	if a.pg.runs() {
 		t.Error("the server runs")
 	}
-	last := lastOrder.Load()         // the answer to an earlier order may not be counted yet
-	must(t, a.Close(a.ctx(), false)) // again
-	if err := a.Reopen(a.ctx()); err == nil {
+	last := lastOrder.Load()          // the answer to an earlier order may not be counted yet
+	must(t, a.Demote(a.ctx(), false)) // again
+	if err := a.UndoDemote(a.ctx()); err == nil {
 		t.Error("a server that was stopped is open again")
 	}
-	must(t, a.Start(a.ctx(), database.Writer))
+	must(t, a.Start(a.ctx(), database.Primary))
 	c, err := a.client(a.ctx())
 	must(t, err)
 	for _, insist := range []string{"", "SET default_transaction_read_only = off; SET transaction_read_only = off; "} {
@@ -54,9 +54,9 @@ func TestClose(t *testing.T) {
 			t.Errorf("a closed server takes a write after %q", insist)
 		}
 	}
-	life := a.pg.postmaster()
-	must(t, a.Close(a.ctx(), false))
-	if a.pg.postmaster() != life {
+	run := a.pg.postmaster()
+	must(t, a.Demote(a.ctx(), false))
+	if a.pg.postmaster() != run {
 		t.Error("a standby is closed already, and need not be stopped")
 	}
 	a.has(orders)
@@ -84,13 +84,13 @@ func TestPatientClose(t *testing.T) {
 	})
 	ctx, cancel := context.WithTimeout(a.ctx(), 3*time.Second)
 	defer cancel()
-	if err := a.Close(ctx, true); err == nil || !strings.Contains(err.Error(), "is still open") {
+	if err := a.Demote(ctx, true); err == nil || !strings.Contains(err.Error(), "is still open") {
 		t.Errorf("closed, though a write goes on: %v", err)
 	}
-	must(t, a.Reopen(a.ctx()))
+	must(t, a.UndoDemote(a.ctx()))
 	orders := a.shop(2)
 	orders.more(10)
-	must(t, a.Close(a.ctx(), true))
+	must(t, a.Demote(a.ctx(), true))
 	if err := <-ended; err != nil {
 		t.Errorf("a write that had begun ends with %v", err)
 	}
@@ -100,10 +100,10 @@ func TestPatientClose(t *testing.T) {
 		t.Error("the long write is lost")
 	}
 	// The stopped server has nothing that the other lacks.
-	life := a.pg.data().Note().Life
+	runID := a.pg.data().Note().RunID
 	must(t, a.Start(a.ctx(), database.Replica))
 	must(t, a.Follow(a.ctx(), b.peer, true))
-	if a.pg.data().Note().Life != life {
+	if a.pg.data().Note().RunID != runID {
 		t.Error("it was rewound for nothing")
 	}
 }
@@ -129,7 +129,7 @@ func TestKillEndsAll(t *testing.T) {
 	if a.pg.runs() {
 		t.Error("some are left")
 	}
-	must(t, a.Start(a.ctx(), database.Writer))
+	must(t, a.Start(a.ctx(), database.Primary))
 }
 
 // TestAMoveWaitsForAllButThePostmaster: that one takes long to free a large shared memory.
@@ -142,10 +142,10 @@ func TestAMoveWaitsForAllButThePostmaster(t *testing.T) {
 	first, checkpointer, logger := a.pg.postmaster(), a.child("checkpointer"), a.child("logger")
 	must(t, checkpointer.Signal(syscall.SIGSTOP))
 	closed := make(chan error, 1)
-	go func() { closed <- a.Close(a.ctx(), true) }()
+	go func() { closed <- a.Demote(a.ctx(), true) }()
 	a.await("it shuts down", func() bool { return a.pg.kernel().Stopping() || !first.Runs() })
 	must(t, first.Signal(syscall.SIGSTOP))
-	if a.pg.kernel().Emptied(postmaster.Life{First: first}) && checkpointer.Runs() {
+	if a.pg.kernel().Emptied(postmaster.Run{First: first}) && checkpointer.Runs() {
 		t.Error("a server with a child counts as empty")
 	}
 	for _, p := range a.pg.processes() {
@@ -154,12 +154,12 @@ func TestAMoveWaitsForAllButThePostmaster(t *testing.T) {
 		}
 	}
 	must(t, <-closed)
-	if s := a.Look(a.ctx()); s.Up || s.Process != dbstate.ProcessGone {
+	if s := a.Check(a.ctx()); s.Up || s.Process != dbstate.ProcessGone {
 		t.Errorf("%+v", s)
 	}
 	time.AfterFunc(10*pause, func() { first.Signal(syscall.SIGCONT) })
 	must(t, a.Start(a.ctx(), database.Replica))
-	if a.pg.postmaster() == first || a.look().Writable {
+	if a.pg.postmaster() == first || a.check().Writable {
 		t.Error("the old server goes on")
 	}
 }

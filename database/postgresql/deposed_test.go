@@ -21,31 +21,31 @@ func TestTakeOverFromALivingPrimary(t *testing.T) {
 	must(t, third.Follow(third.ctx(), a.peer, false))
 	orders := a.shop(2)
 	orders.more(20)
-	state, err := b.Complete(b.ctx())
+	state, err := b.CatchUp(b.ctx())
 	must(t, err)
 	must(t, b.Kill(b.ctx()))
 	must(t, b.Start(b.ctx(), database.Replica))
-	if s := b.look(); s.Source.IsValid() {
+	if s := b.check(); s.Source.IsValid() {
 		t.Fatalf("after a restart it replicates from %s", s.Source)
 	}
 	b.takeOver()
 	late := a.shop(1)
-	a.await("commits wait", func() bool { return a.Look(a.ctx()).Waiting == 3 })
+	a.await("commits wait", func() bool { return a.Check(a.ctx()).Waiting == 3 })
 	const count = "SELECT count(*) FROM public.orders"
 	third.await("it has unacknowledged commits", func() bool {
 		return third.get("SELECT ("+count+") > "+b.get(count)) == "true"
 	})
 	third.Expect(dbstate.Expected{Unfenced: true, Members: []dbstate.Peer{a.peer, b.peer}})
-	if third.Follow(third.ctx(), b.peer, true) == nil || third.look().Connected {
+	if third.Follow(third.ctx(), b.peer, true) == nil || third.check().Connected {
 		t.Error("it was compared while it replicated, or rewound without a known fork")
 	}
 	third.Expect(dbstate.Expected{Unfenced: true, Members: []dbstate.Peer{a.peer, b.peer}, Fork: state.Position})
 	must(t, third.Follow(third.ctx(), b.peer, true))
-	must(t, b.Pair(b.ctx(), third.peer))
+	must(t, b.EnableSync(b.ctx(), third.peer))
 	must(t, b.Kill(b.ctx()))
 	third.takeOver()
 
-	must(t, a.Close(a.ctx(), false))
+	must(t, a.Demote(a.ctx(), false))
 	third.has(orders)
 	if late.stop(); late.count() > 0 {
 		t.Error("the deposed primary has acknowledged commits")
@@ -72,7 +72,7 @@ func TestCompleteAwaitsAConnectingReceiver(t *testing.T) {
 	must(t, startup.Signal(syscall.SIGSTOP))
 	brief, cancel := context.WithTimeout(b.ctx(), 2*time.Second)
 	defer cancel()
-	if _, err := b.Complete(brief); err == nil {
+	if _, err := b.CatchUp(brief); err == nil {
 		t.Error("complete, although the receiver may yet connect and acknowledge")
 	}
 	must(t, startup.Signal(syscall.SIGCONT))

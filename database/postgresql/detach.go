@@ -40,7 +40,7 @@ func (in *installer) Detach(ctx context.Context, primary bool) ([]database.Step,
 	var steps []database.Step
 	promotes := primary && f.Standby()
 	if promotes {
-		steps = append(steps, database.OpenStep(in.server))
+		steps = append(steps, database.PromoteStep(in.server))
 	}
 	// A promotion sets synchronous_standby_names and makes a slot, so both are undone after it.
 	set, err := c.resetStatements(ctx)
@@ -53,7 +53,7 @@ func (in *installer) Detach(ctx context.Context, primary bool) ([]database.Step,
 			Do:   in.conns.with((*session).resetSettings),
 		})
 	}
-	if strings.Contains(f.Settings["primary_conninfo"], standbys.PartnerPrefix) && !primary {
+	if strings.Contains(f.Settings["primary_conninfo"], standbys.StandbyPrefix) && !primary {
 		steps = append(steps, database.Step{Text: "connect to the primary as an asynchronous standby", Do: in.conns.with(func(c *session, ctx context.Context) error { return in.connectAsReplica(ctx, c) })})
 	}
 	slot, err := c.Row(ctx, "SELECT slot_name "+slots.FromOwn)
@@ -95,9 +95,9 @@ func (c *session) resetStatements(ctx context.Context) (statements []string, err
 }
 
 // resetSettings ends synchronous replication. It writes the note first, like
-// [replication.Unpair].
+// [replication.DisableSync].
 func (c *session) resetSettings(ctx context.Context) error {
-	if err := c.pg.data().WriteNote(c.pg.data().Note().Unpaired()); err != nil {
+	if err := c.pg.data().WriteNote(c.pg.data().Note().WithoutStandby()); err != nil {
 		return err
 	}
 	failpoint.Reach("postgresql.detach.noted")
@@ -124,7 +124,7 @@ func (in *installer) connectAsReplica(ctx context.Context, c *session) error {
 	if in.primaryWaits(ctx, c, f) {
 		return database.ErrStillWaits
 	}
-	plain := strings.Replace(f.Settings["primary_conninfo"], standbys.PartnerPrefix, standbys.ReplicaPrefix, 1)
+	plain := strings.Replace(f.Settings["primary_conninfo"], standbys.StandbyPrefix, standbys.ReplicaPrefix, 1)
 	return c.Reload(ctx, "ALTER SYSTEM SET primary_conninfo = "+pgsql.Quote(plain))
 }
 

@@ -14,7 +14,7 @@ func TestDetachedServersAreOrdinary(t *testing.T) {
 	a.detach(true)
 	a.do("CREATE TABLE public.later ()") // no standby receives now
 	b.detach(false)
-	if b.look().Acknowledges {
+	if b.check().Acknowledges {
 		t.Error("the standby still connects as the partner")
 	}
 	a.restartsAs(true)
@@ -25,26 +25,26 @@ func TestDetachedServersAreOrdinary(t *testing.T) {
 	}
 }
 
-func TestADetachOpensAClosedWriter(t *testing.T) {
+func TestADetachOpensAClosedPrimary(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a")
-	must(t, a.Start(a.ctx(), database.Writer))
+	must(t, a.Start(a.ctx(), database.Primary))
 	a.detach(true)
 	a.restartsAs(true)
 }
 
 // detach does what db detach does. Afterwards nothing is left to do.
-func (n *node) detach(writer bool) {
+func (n *node) detach(primary bool) {
 	n.t.Helper()
-	steps, err := n.Detach(n.ctx(), writer)
+	steps, err := n.Detach(n.ctx(), primary)
 	must(n.t, err)
 	for _, step := range steps {
 		n.t.Log(step.Text)
 		n.delaySignals()
 		must(n.t, step.Do(n.ctx()))
 	}
-	if again, err := n.Detach(n.ctx(), writer); err != nil || len(again) > 0 {
+	if again, err := n.Detach(n.ctx(), primary); err != nil || len(again) > 0 {
 		n.t.Fatalf("after the detach there is %v, %v", again, err)
 	}
 }
@@ -54,7 +54,7 @@ func (n *node) restartsAs(writable bool) {
 	n.t.Helper()
 	must(n.t, n.Kill(n.ctx()))
 	must(n.t, tool.Control(n.ctx(), n.pg.o.Control, "start"))
-	if s := n.look(); s.Writable != writable || s.Waits {
+	if s := n.check(); s.Writable != writable || s.Waits {
 		n.t.Fatalf("%s after a restart: %+v", n.peer.Node, s)
 	}
 }

@@ -7,7 +7,7 @@
 //
 //   - A running primary can't be made read-only, because any session may override
 //     default_transaction_read_only. So a demotion stops the server. It always starts as a standby,
-//     and only [Server.Open] promotes it, which begins a new timeline.
+//     and only [Server.Promote] promotes it, which begins a new timeline.
 //   - A server can't follow another after their WAL has diverged. pg_rewind takes it back, but only
 //     if its errant transactions waited for the current primary, and after they were saved.
 //   - An interrupted rewind corrupts the data. The server then stays down until it is rebuilt.

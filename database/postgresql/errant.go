@@ -57,7 +57,7 @@ func (rw *rewinder) reconcile(ctx context.Context, primary dbstate.Peer) error {
 	case err != nil:
 		return err
 	case theirs["id"] != here["id"]:
-		return &database.Extra{Positions: "all", Detail: "the system identifier differs from the primary's, so this server needs a rebuild: solevip db rebuild"}
+		return &database.Errant{Positions: "all", Detail: "the system identifier differs from the primary's, so this server needs a rebuild: solevip db rebuild"}
 	}
 	if err := c.pauseArchive(ctx); err != nil {
 		return err
@@ -147,7 +147,7 @@ func (l logs) waitedForPrimary(ctx context.Context, t *waldump.Tail, f replstate
 	switch {
 	case !strings.Contains(f.Settings["synchronous_standby_names"], f.Note.With):
 		return errors.New("synchronous_standby_names was changed; if commits didn't wait for the synchronous standby, clients saw them succeed")
-	case f.Note.With != primary.Life && !l.tookOverAt(ctx, t.From, ""): // that standby may have handed over since
+	case f.Note.With != primary.RunID && !l.tookOverAt(ctx, t.From, ""): // that standby may have handed over since
 		return errors.New("the current primary was not the synchronous standby for these commits")
 	case t.From < f.Note.Since:
 		return errors.New("some were committed before synchronous replication began, so clients may have seen them succeed")
@@ -199,7 +199,7 @@ const errantRows = 20 // that db extra shows
 // describeErrant returns the error that lists the errant transactions.
 func (l logs) describeErrant(ctx context.Context, t *waldump.Tail, why error) error {
 	if !t.Known {
-		return &database.Extra{Positions: "up to " + t.To.String(), Detail: why.Error() + "; to replace the data with the primary's: solevip db rebuild"}
+		return &database.Errant{Positions: "up to " + t.To.String(), Detail: why.Error() + "; to replace the data with the primary's: solevip db rebuild"}
 	}
 	var rows, tables []string
 	for row, err := range l.salvage().Rows(ctx, t) {
@@ -211,8 +211,8 @@ func (l logs) describeErrant(ctx context.Context, t *waldump.Tail, why error) er
 			tables = append(tables, row.Table)
 		}
 	}
-	return &database.Extra{
-		Positions: fmt.Sprintf("%s to %s", t.From, t.To), Detail: fmt.Sprintf("%v; %s", why, database.DescribeExtra(len(t.Commits), tables)),
+	return &database.Errant{
+		Positions: fmt.Sprintf("%s to %s", t.From, t.To), Detail: fmt.Sprintf("%v; %s", why, database.DescribeErrant(len(t.Commits), tables)),
 		Rows: private.New(strings.Join(rows, "; ")),
 	}
 }

@@ -23,7 +23,7 @@ import (
 // leave ends a standby's replication.
 func (n *node) leave() {
 	n.t.Helper()
-	_, err := n.Complete(n.ctx())
+	_, err := n.CatchUp(n.ctx())
 	must(n.t, err)
 }
 
@@ -53,12 +53,12 @@ func (n *node) keptText(name string) string {
 	return string(text)
 }
 
-// rejoin has a server follow the writer, and waits until it has the writer's orders.
-func (n *node) rejoin(writer *node) {
+// rejoin has a server follow the primary, and waits until it has the primary's orders.
+func (n *node) rejoin(primary *node) {
 	n.t.Helper()
-	must(n.t, n.Follow(n.ctx(), writer.peer, false))
+	must(n.t, n.Follow(n.ctx(), primary.peer, false))
 	const orders = "SELECT string_agg(id || who, ' ' ORDER BY id) FROM public.orders"
-	n.await("it has the writer's orders", func() bool { return n.get(orders) == writer.get(orders) })
+	n.await("it has the writer's orders", func() bool { return n.get(orders) == primary.get(orders) })
 }
 
 // TestARewindKeepsWhatItRemoves: the former writer and a third member both have commits that the
@@ -82,12 +82,12 @@ func TestARewindKeepsWhatItRemoves(t *testing.T) {
 	a.unconfirmed("INSERT INTO public.orders SELECT i, 'a' FROM generate_series(1001, 1100) AS i", "DELETE FROM public.orders WHERE id = 1")
 	third.await("it is ahead of the partner", func() bool { return third.get("SELECT min(id) FROM public.orders") == "1001" })
 	must(t, a.Kill(a.ctx()))
-	fork := b.look().Position
+	fork := b.check().Position
 	b.takeOver()
 	must(t, a.Start(a.ctx(), database.Replica))
 
 	// Without the ledger's word the commits may be a lone writer's.
-	if _, is := errors.AsType[*database.Extra](third.Follow(third.ctx(), b.peer, false)); !is {
+	if _, is := errors.AsType[*database.Errant](third.Follow(third.ctx(), b.peer, false)); !is {
 		t.Fatal("the third member doesn't wait for a person")
 	}
 
@@ -103,7 +103,7 @@ func TestARewindKeepsWhatItRemoves(t *testing.T) {
 
 	t.Log("the third member returns when the former writer is the partner, and the ledger has forgotten the fork")
 	b.Expect(dbstate.Expected{Fork: fork})
-	must(t, errors.Join(a.Follow(a.ctx(), b.peer, true), b.Pair(b.ctx(), a.peer)))
+	must(t, errors.Join(a.Follow(a.ctx(), b.peer, true), b.EnableSync(b.ctx(), a.peer)))
 	third.rejoin(b)
 	for _, n := range []*node{a, third} {
 		rows := n.keptText("rows.txt")
@@ -116,7 +116,7 @@ func TestARewindKeepsWhatItRemoves(t *testing.T) {
 		if wal, _ := filepath.Glob(folder + "/0000*"); len(wal) < 4 || !strings.Contains(n.keptText("records.txt"), "COMMIT") {
 			t.Errorf("%s has kept only %q", n.name, wal)
 		}
-		if problems := fmt.Sprint(n.look().Problems); !strings.Contains(problems, folder) {
+		if problems := fmt.Sprint(n.check().Problems); !strings.Contains(problems, folder) {
 			t.Errorf("the status of %s doesn't name %s: %s", n.name, folder, problems)
 		}
 	}
@@ -130,7 +130,7 @@ func TestHeartbeatsAreNotMissed(t *testing.T) {
 	a, b := newPair(t)
 	a.do("DROP SEQUENCE IF EXISTS "+heartbeatRow, "INSERT INTO public.orders VALUES (1, 'a')")
 	b.leave()
-	must(t, a.Unpair(a.ctx()))
+	must(t, a.DisableSync(a.ctx()))
 	idle := func(number uint64) {
 		_, err := a.CommitHeartbeat(a.ctx(), dbstate.Heartbeat{Data: "shop", Number: number})
 		must(t, err)
@@ -182,8 +182,8 @@ func (n *node) readsArchive() bool {
 	return strings.HasPrefix(n.get("SELECT current_setting('restore_command')"), "cp ")
 }
 
-// TestAFormerWriterIsComparedBeforeItReadsTheArchive, in which the new timeline is by then.
-func TestAFormerWriterIsComparedBeforeItReadsTheArchive(t *testing.T) {
+// TestAFormerPrimaryIsComparedBeforeItReadsTheArchive, in which the new timeline is by then.
+func TestAFormerPrimaryIsComparedBeforeItReadsTheArchive(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	for name, comeBack := range map[string]func(a, b *node){
@@ -200,14 +200,14 @@ func TestAFormerWriterIsComparedBeforeItReadsTheArchive(t *testing.T) {
 				files, _ := filepath.Glob(a.pg.data().WALPath(b.get("SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)") + "0*"))
 				return len(files) > 0
 			})
-			if _, is := errors.AsType[*database.Extra](a.withoutNote(func() error { return a.Follow(a.ctx(), b.peer, false) })); !is {
+			if _, is := errors.AsType[*database.Errant](a.withoutNote(func() error { return a.Follow(a.ctx(), b.peer, false) })); !is {
 				a.t.Error("it takes the archive's file for its own")
 			}
 			must(a.t, a.Kill(a.ctx()))
 			must(a.t, a.Start(a.ctx(), database.Replica))
 			// That release also erased the note when it began to follow. The ledger's word is enough.
 			h, err := b.pg.data().History(wal.TimelineOf(b.switchLog()))
-			must(a.t, errors.Join(err, a.pg.data().WriteNote(datadir.Note{Life: a.pg.data().Note().Life, Born: a.pg.data().Note().Born})))
+			must(a.t, errors.Join(err, a.pg.data().WriteNote(datadir.Note{RunID: a.pg.data().Note().RunID, Born: a.pg.data().Note().Born})))
 			a.Expect(dbstate.Expected{Fork: h[len(h)-1].Begin.String()})
 		},
 	} {
@@ -246,7 +246,7 @@ func TestAFormerWriterIsComparedBeforeItReadsTheArchive(t *testing.T) {
 // withoutNote runs a step while nothing says whom commits waited for.
 func (n *node) withoutNote(step func() error) error {
 	was := n.pg.data().Note()
-	must(n.t, n.pg.data().WriteNote(datadir.Note{Life: was.Life, Born: was.Born}))
+	must(n.t, n.pg.data().WriteNote(datadir.Note{RunID: was.RunID, Born: was.Born}))
 	defer func() { must(n.t, n.pg.data().WriteNote(was)) }()
 	return step()
 }
@@ -283,9 +283,9 @@ func TestWhatOnlyTheArchiveHas(t *testing.T) {
 	t.Log("a standby that streams at once after a restart gets its restore_command back")
 	must(t, errors.Join(a.process.Shutdown(a.ctx()), a.Start(a.ctx(), database.Replica)))
 	a.await("there is something to mend", func() bool {
-		return slices.ContainsFunc(a.Look(a.ctx()).Problems, func(p dbstate.Problem) bool { return p.Mendable })
+		return slices.ContainsFunc(a.Check(a.ctx()).Problems, func(p dbstate.Problem) bool { return p.Fixable })
 	})
-	must(t, a.Mend(a.ctx()))
+	must(t, a.Fix(a.ctx()))
 	a.await("it reads from the archive", a.readsArchive)
 }
 

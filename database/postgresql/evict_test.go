@@ -17,7 +17,7 @@ import (
 // withForeignReplica returns a primary whose standby is down, while a copy of it acknowledges.
 func withForeignReplica(t *testing.T) (a, b *node) {
 	a, b = newPair(t)
-	a.Expect(dbstate.Expected{Partner: b.peer, Members: []dbstate.Peer{b.peer}})
+	a.Expect(dbstate.Expected{Standby: b.peer, Members: []dbstate.Peer{b.peer}})
 	x := b.backup("x")
 	password, err := a.conns.password(a.ctx())
 	must(t, err)
@@ -32,7 +32,7 @@ func withForeignReplica(t *testing.T) (a, b *node) {
 // acks checks the server without starting a task.
 func (n *node) acks() dbstate.Acks {
 	var s dbstate.State
-	n.await("it responds", func() bool { s = n.Server.Look(n.ctx()); return s.Acks != nil && s.Unsure == "" })
+	n.await("it responds", func() bool { s = n.Server.Check(n.ctx()); return s.Acks != nil && s.Unsure == "" })
 	return *s.Acks
 }
 
@@ -78,14 +78,14 @@ func TestALateEvictionLeavesReplicationAsynchronous(t *testing.T) {
 	a, _ := withForeignReplica(t)
 	_, seen, err := a.replication.replicas.current(a.ctx())
 	must(t, err)
-	for _, unpair := range []func(){
+	for _, disableSync := range []func(){
 		func() { // it has ended before its reload
 			a.replication.sync.requested = namesSetting(nil)
 			a.do("ALTER SYSTEM SET synchronous_standby_names = ''")
 		},
-		func() { must(t, a.Unpair(a.ctx())) },
+		func() { must(t, a.DisableSync(a.ctx())) },
 	} {
-		unpair()
+		disableSync()
 		note := a.pg.data().Note()
 		if err := a.replication.rename(a.ctx(), nil, seen); !errors.Is(err, errNamesChanged) || a.awaited() != "" || a.pg.data().Note() != note {
 			t.Errorf("commits wait for %q, and the note is %+v: %v", a.awaited(), a.pg.data().Note(), err)
@@ -133,7 +133,7 @@ func TestPairClearsOnlyEarlierEvictions(t *testing.T) {
 		n := a.pg.data().Note()
 		n.Doubt = evicted
 		must(t, a.pg.data().WriteNote(n))
-		must(t, a.Pair(a.ctx(), b.peer))
+		must(t, a.EnableSync(a.ctx(), b.peer))
 		if n = a.pg.data().Note(); n.Doubt != want || n.Since < evicted {
 			t.Errorf("after an eviction at %v the note is %+v", evicted, n)
 		}

@@ -61,7 +61,7 @@ func (r *replication) Follow(ctx context.Context, primary dbstate.Peer, synchron
 // stopIfErrant removes the source of a standby with errant transactions. Its receiver would
 // otherwise connect by itself, and might overwrite them in the WAL.
 func (r *replication) stopIfErrant(ctx context.Context, refusal error) error {
-	if _, errant := errors.AsType[*database.Extra](refusal); !errant {
+	if _, errant := errors.AsType[*database.Errant](refusal); !errant {
 		return refusal
 	}
 	err := r.conns.with(func(c *session, ctx context.Context) error {
@@ -93,9 +93,9 @@ func (r *replication) stream(ctx context.Context, primary dbstate.Peer, synchron
 	}
 	failpoint.Reach("postgresql.follow.name-chosen")
 	n := r.pg.data().Note()
-	who := standbys.ReplicaPrefix + n.Life
+	who := standbys.ReplicaPrefix + n.RunID
 	if synchronous {
-		who = standbys.PartnerPrefix + n.Life + n.Alias
+		who = standbys.StandbyPrefix + n.RunID + n.Alias
 	}
 	path, err := r.account.placePassword(ctx, c, r.conns.passwordAt(ctx, c, there))
 	if err != nil {
@@ -152,8 +152,8 @@ const catchUpTime = 500 * time.Millisecond
 // If commits wait for this standby, it takes the name that they wait for, and keeps its ID.
 // Otherwise nothing depends on the ID, and it gets a new one if a copy may have its name.
 func (r *replication) chooseName(ctx context.Context, c, there *session) error {
-	n := r.pg.data().Note().Unpaired() // a former primary has no synchronous standby any more
-	d, err := standbys.ReadNameUse(ctx, there, n.Life, standbys.PartnerPrefix+n.Life+n.Alias)
+	n := r.pg.data().Note().WithoutStandby() // a former primary has no synchronous standby any more
+	d, err := standbys.ReadNameUse(ctx, there, n.RunID, standbys.StandbyPrefix+n.RunID+n.Alias)
 	if err != nil {
 		return err
 	}

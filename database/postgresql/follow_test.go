@@ -22,16 +22,16 @@ func lonely(t *testing.T, settings ...string) (a, b *node, there int, waiting *c
 	before.more(10)
 	before.stop()
 	b.do("ALTER SYSTEM SET primary_conninfo = ''", "SELECT pg_reload_conf()")
-	a.await("the partner is gone", func() bool { return len(a.look().Answering) == 0 })
+	a.await("the partner is gone", func() bool { return len(a.check().Answering) == 0 })
 	there, err := strconv.Atoi(a.get("SELECT count(*) FROM public.orders"))
 	must(t, err)
 	waiting = a.shop(4)
-	a.await("commits wait", func() bool { return a.Look(a.ctx()).Waiting == 4 })
+	a.await("commits wait", func() bool { return a.Check(a.ctx()).Waiting == 4 })
 	return a, b, there, waiting
 }
 
-// TestOldWriterReturns without what nobody was told of, and with its own settings.
-func TestOldWriterReturns(t *testing.T) {
+// TestOldPrimaryReturns without what nobody was told of, and with its own settings.
+func TestOldPrimaryReturns(t *testing.T) {
 	tier.Lab(t)
 	for _, crash := range []bool{true, false} {
 		t.Run(map[bool]string{true: "after a crash", false: "after it was closed"}[crash], func(t *testing.T) {
@@ -39,13 +39,13 @@ func TestOldWriterReturns(t *testing.T) {
 			if crash {
 				must(t, a.Kill(a.ctx()))
 			} else {
-				must(t, a.Close(a.ctx(), false))
+				must(t, a.Demote(a.ctx(), false))
 			}
 			waiting.stop()
 			if waiting.count() > 0 {
 				t.Errorf("%d orders are acknowledged", waiting.count())
 			}
-			life := a.pg.data().Note().Life
+			runID := a.pg.data().Note().RunID
 			b.takeOver()
 			b.do("INSERT INTO public.orders VALUES (5000000, 'b')")
 			a.issue("server", "", "-newkey", "rsa:2048")
@@ -58,7 +58,7 @@ func TestOldWriterReturns(t *testing.T) {
 				t.Fatalf("%s orders are on the former writer, not the 4 that waited and %d before", n, there)
 			}
 			a.followAndNeverAskForACopy(b.peer)
-			must(t, b.Pair(b.ctx(), a.peer))
+			must(t, b.EnableSync(b.ctx(), a.peer))
 			a.await("it has what the writer has", func() bool {
 				return a.get("SELECT count(*) FROM public.orders") == fmt.Sprint(there+1) && a.get("SELECT count(*) FROM public.orders WHERE who = 'b'") == "1"
 			})
@@ -68,7 +68,7 @@ func TestOldWriterReturns(t *testing.T) {
 			if key, err := os.ReadFile(a.pg.data().Path("server.key")); string(key) != ownKey {
 				t.Errorf("its key: %q, %v", key, err)
 			}
-			if a.pg.data().Note().Life == life {
+			if a.pg.data().Note().RunID == runID {
 				t.Error("the data were replaced, and live on")
 			}
 			if a.pg.data().RewindUnfinished() {
@@ -81,9 +81,9 @@ func TestOldWriterReturns(t *testing.T) {
 	}
 }
 
-// TestExtra: what clients were told of is never removed. It is shown, and nothing changes until
+// TestErrant: what clients were told of is never removed. It is shown, and nothing changes until
 // there is a copy.
-func TestExtra(t *testing.T) {
+func TestErrant(t *testing.T) {
 	tier.Lab(t)
 	for _, row := range []struct {
 		name string
@@ -91,7 +91,7 @@ func TestExtra(t *testing.T) {
 		why  string
 	}{
 		{"written alone", func(a *node) {
-			must(a.t, a.Unpair(a.ctx()))
+			must(a.t, a.DisableSync(a.ctx()))
 			a.do("INSERT INTO public.orders VALUES (1000077, 'alone')")
 			must(a.t, a.Kill(a.ctx()))
 		}, "the primary doesn't have these commits"},
@@ -109,18 +109,18 @@ func TestExtra(t *testing.T) {
 		t.Run(row.name, func(t *testing.T) {
 			a, b := newPair(t)
 			b.do("ALTER SYSTEM SET primary_conninfo = ''", "SELECT pg_reload_conf()")
-			a.await("the partner is gone", func() bool { return len(a.look().Answering) == 0 })
+			a.await("the partner is gone", func() bool { return len(a.check().Answering) == 0 })
 			row.do(a)
 			b.takeOver()
 			b.do("INSERT INTO public.orders VALUES (5000000, 'b')")
 			for range 2 {
 				must(t, a.Start(a.ctx(), database.Replica))
-				extra, is := errors.AsType[*database.Extra](a.Follow(a.ctx(), b.peer, true))
-				if !is || !strings.Contains(extra.Rows.Reveal(), "1000077") || !strings.Contains(extra.Detail, row.why) {
-					t.Fatalf("it follows with %+v", extra)
+				errant, is := errors.AsType[*database.Errant](a.Follow(a.ctx(), b.peer, true))
+				if !is || !strings.Contains(errant.Rows.Reveal(), "1000077") || !strings.Contains(errant.Detail, row.why) {
+					t.Fatalf("it follows with %+v", errant)
 				}
-				if strings.Contains(extra.Error(), "1000077") || !strings.Contains(extra.Detail, "with changes in postgres.public.orders") {
-					t.Errorf("everybody reads: %v", extra)
+				if strings.Contains(errant.Error(), "1000077") || !strings.Contains(errant.Detail, "with changes in postgres.public.orders") {
+					t.Errorf("everybody reads: %v", errant)
 				}
 				if a.get("SELECT count(*) FROM public.orders WHERE id = 1000077") != "1" {
 					t.Fatal("the row is gone")
@@ -129,7 +129,7 @@ func TestExtra(t *testing.T) {
 			}
 			must(t, b.copyTo(a, 0))
 			must(t, a.Follow(a.ctx(), b.peer, true))
-			must(t, b.Pair(b.ctx(), a.peer))
+			must(t, b.EnableSync(b.ctx(), a.peer))
 		})
 	}
 }
@@ -147,18 +147,18 @@ func TestSameTimeline(t *testing.T) {
 	b.do("INSERT INTO public.orders VALUES (1, 'b')", "INSERT INTO public.orders VALUES (2, 'b')", "INSERT INTO public.orders VALUES (3, 'b')")
 	must(t, a.Kill(a.ctx()))
 	must(t, a.Start(a.ctx(), database.Replica))
-	if extra, is := errors.AsType[*database.Extra](a.Follow(a.ctx(), b.peer, true)); !is {
-		t.Errorf("it follows with %+v", extra)
+	if errant, is := errors.AsType[*database.Errant](a.Follow(a.ctx(), b.peer, true)); !is {
+		t.Errorf("it follows with %+v", errant)
 	} else {
-		t.Log(extra)
+		t.Log(errant)
 	}
 }
 
 // followAndNeverAskForACopy looks at the server all through a rewind.
-func (n *node) followAndNeverAskForACopy(writer dbstate.Peer) {
+func (n *node) followAndNeverAskForACopy(primary dbstate.Peer) {
 	n.t.Helper()
 	done := make(chan error, 1)
-	go func() { done <- n.Follow(n.ctx(), writer, true) }()
+	go func() { done <- n.Follow(n.ctx(), primary, true) }()
 	for {
 		select {
 		case err := <-done:
@@ -166,7 +166,7 @@ func (n *node) followAndNeverAskForACopy(writer dbstate.Peer) {
 			return
 		case <-time.After(20 * time.Millisecond):
 		}
-		if said := fmt.Sprint(n.Look(n.ctx()).Problems); strings.Contains(said, errRuined.Error()) {
+		if said := fmt.Sprint(n.Check(n.ctx()).Problems); strings.Contains(said, errRuined.Error()) {
 			n.t.Errorf("during the rewind: %s", said)
 		}
 	}
@@ -184,7 +184,7 @@ func TestRuined(t *testing.T) {
 	if err := a.Start(a.ctx(), database.Replica); !errors.Is(err, errRuined) {
 		t.Errorf("it starts with %v", err)
 	}
-	if state := a.Look(a.ctx()); state.Up || !strings.Contains(state.Problems[0].Text, "rebuild") || !state.Rebuild.RewindInterrupted {
+	if state := a.Check(a.ctx()); state.Up || !strings.Contains(state.Problems[0].Text, "rebuild") || !state.Rebuild.RewindInterrupted {
 		t.Errorf("%+v", state)
 	}
 	if err := b.copyTo(a, 100); err == nil || !a.pg.data().RewindUnfinished() {
@@ -192,7 +192,7 @@ func TestRuined(t *testing.T) {
 	}
 	must(t, b.copyTo(a, 0))
 	must(t, a.Follow(a.ctx(), b.peer, true))
-	must(t, b.Pair(b.ctx(), a.peer))
+	must(t, b.EnableSync(b.ctx(), a.peer))
 	if a.get("SELECT current_setting('port')") != a.peer.Address.String()[len("127.0.0.1:"):] {
 		t.Error("its settings are another server's")
 	}

@@ -16,27 +16,27 @@ import (
 func TestAPromotionThatWaitsNeedsTheCheckpointerOnce(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t)
-	must(t, a.Close(a.ctx(), true))
-	_, err := b.Complete(b.ctx())
+	must(t, a.Demote(a.ctx(), true))
+	_, err := b.CatchUp(b.ctx())
 	must(t, err)
 	checkpointer := b.child("checkpointer")
 	must(t, checkpointer.Signal(syscall.SIGSTOP))
 	b.Expect(dbstate.Expected{AloneAfter: time.Second})
-	if err := b.Open(b.ctx(), true); !errors.Is(err, database.ErrNotInForce) {
+	if err := b.Promote(b.ctx(), true); !errors.Is(err, database.ErrNotInForce) {
 		t.Errorf("the promotion ended with %v", err)
 	}
 	must(t, checkpointer.Signal(syscall.SIGCONT))
-	if s := b.look(); !s.Up || s.Writable {
+	if s := b.check(); !s.Up || s.Writable {
 		t.Fatalf("after that promotion: %+v", s)
 	}
 	b.Expect(dbstate.Expected{})
-	must(t, b.Open(b.ctx(), true))
+	must(t, b.Promote(b.ctx(), true))
 	must(t, a.Start(a.ctx(), database.Replica))
 	must(t, a.Follow(a.ctx(), b.peer, true))
 	must(t, checkpointer.Signal(syscall.SIGSTOP))
-	must(t, b.Pair(b.ctx(), a.peer))
+	must(t, b.EnableSync(b.ctx(), a.peer))
 	must(t, checkpointer.Signal(syscall.SIGCONT))
-	if s := b.look(); !s.Waits || len(s.Answering) != 1 {
+	if s := b.check(); !s.Waits || len(s.Answering) != 1 {
 		t.Errorf("with its standby: %+v", s)
 	}
 }

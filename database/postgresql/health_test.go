@@ -39,7 +39,7 @@ func (n *node) checkpointer() local.Process {
 
 func (n *node) isDown(want dbstate.Process) {
 	n.t.Helper()
-	n.await("it is down", func() bool { s := n.Look(n.ctx()); return !s.Up && s.Process == want })
+	n.await("it is down", func() bool { s := n.Check(n.ctx()); return !s.Up && s.Process == want })
 }
 
 // TestGoneAsSoonAsThatIsCertain: a child that lingers hides no crash, and a hang is none.
@@ -53,7 +53,7 @@ func TestGoneAsSoonAsThatIsCertain(t *testing.T) {
 
 	must(t, first.Signal(syscall.SIGSTOP))
 	a.isDown(dbstate.ProcessRuns)
-	if !a.Look(a.ctx()).Hangs {
+	if !a.Check(a.ctx()).Hangs {
 		t.Error("a stopped postmaster is no hang")
 	}
 	must(t, first.Signal(syscall.SIGCONT))
@@ -64,7 +64,7 @@ func TestGoneAsSoonAsThatIsCertain(t *testing.T) {
 	must(t, crashes.Signal(syscall.SIGKILL))
 	a.await("the checkpointer has ended", func() bool { return !checkpointer.Runs() })
 	first.Signal(syscall.SIGSTOP) // it would kill the last child after some seconds
-	if s := a.Look(a.ctx()); s.Up || s.Process != dbstate.ProcessGone {
+	if s := a.Check(a.ctx()); s.Up || s.Process != dbstate.ProcessGone {
 		t.Errorf("after a crash: %+v", s)
 	}
 	first.Signal(syscall.SIGCONT)
@@ -97,16 +97,16 @@ func TestCommitsAndStalls(t *testing.T) {
 	before = a.change().Commits
 	holder, process := a.visitor("BEGIN", "ALTER SEQUENCE solevip.heartbeat CACHE 1")
 	ended := make(chan error, 1)
-	go func() { _, err := a.CommitHeartbeat(a.ctx(), beat(1)); ended <- err }()
+	go func() { _, err := a.CommitHeartbeat(a.ctx(), heartbeat(1)); ended <- err }()
 	a.sees("the lock and its holder", func(s dbstate.State) bool {
 		return s.Stall.On == dbstate.OnLock && strings.Contains(s.Stall.Detail, strconv.Itoa(process.ID))
 	})
 	a.change("ALTER SYSTEM SET synchronous_standby_names = '" + standbys.Nobody + "'")
 	must(t, holder.Do(a.ctx(), "CHECKPOINT", "ROLLBACK"))
-	if s := a.sees("the wait for the partner", func(s dbstate.State) bool { return s.Stall.On == dbstate.OnPartner }); s.Commits != before {
+	if s := a.sees("the wait for the partner", func(s dbstate.State) bool { return s.Stall.On == dbstate.OnStandby }); s.Commits != before {
 		t.Error("a commit that waits counts")
 	}
-	must(t, a.Unpair(a.ctx()))
+	must(t, a.DisableSync(a.ctx()))
 	must(t, <-ended)
 	if s := a.change(); s.Commits == before || s.Stall != (dbstate.Stall{}) {
 		t.Errorf("after the heartbeat: %+v", s)

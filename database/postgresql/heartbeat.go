@@ -27,7 +27,7 @@ var createHeartbeat = []string{"CREATE SCHEMA IF NOT EXISTS solevip", "CREATE SE
 
 // CommitHeartbeat cancels the wait of this one commit when ctx ends.
 func (r *role) CommitHeartbeat(ctx context.Context, h dbstate.Heartbeat) (string, error) {
-	c, err := r.conns.take(ctx, r.conns.beats)
+	c, err := r.conns.take(ctx, r.conns.heartbeats)
 	if err != nil {
 		return "", err
 	}
@@ -76,7 +76,7 @@ func (c *session) confirmed(ctx context.Context, at string) error {
 }
 
 func (p *probe) LastHeartbeat(ctx context.Context) (h dbstate.Heartbeat, err error) {
-	err = p.conns.using(ctx, p.conns.beats, func(c *session) error {
+	err = p.conns.using(ctx, p.conns.heartbeats, func(c *session) error {
 		p.conns.heartbeatPID.CompareAndSwap(0, c.Conn().PID()) // a heartbeat begins with this, and may wait here for a lock
 		defer p.conns.heartbeatPID.CompareAndSwap(c.Conn().PID(), 0)
 		r, err := c.Row(ctx, "SELECT obj_description(id, 'pg_class') AS data, pg_sequence_last_value(id) AS number FROM to_regclass('"+heartbeatRow+"') AS id")
@@ -99,7 +99,7 @@ func (p *probe) HasReceived(ctx context.Context, position string) (has bool, err
 	if err1 != nil || err2 != nil {
 		return false, fmt.Errorf("%q is not a valid heartbeat position", position)
 	}
-	err = p.conns.using(ctx, p.conns.beats, func(c *session) error {
+	err = p.conns.using(ctx, p.conns.heartbeats, func(c *session) error {
 		r, err := c.Row(ctx, fmt.Sprintf(`SELECT pg_is_in_recovery() AND greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) >= '%s'
 			AND coalesce((SELECT received_tli FROM pg_stat_wal_receiver WHERE status = 'streaming'),
 				(SELECT greatest(min_recovery_end_timeline, timeline_id) FROM pg_control_recovery(), pg_control_checkpoint())) >= %d AS has`, at, timeline))

@@ -52,8 +52,8 @@ func (rs *replicas) expected() dbstate.Expected {
 // is due.
 func (rs *replicas) identify(ctx context.Context, f replstate.Facts) standbys.Connected {
 	e, all, c := rs.expected(), standbys.Senders(f.Replicas), rs.census.Last()
-	if e.Partner.Address.IsValid() && !slices.Contains(e.Members, e.Partner) {
-		e.Members = append(slices.Clone(e.Members), e.Partner)
+	if e.Standby.Address.IsValid() && !slices.Contains(e.Members, e.Standby) {
+		e.Members = append(slices.Clone(e.Members), e.Standby)
 	}
 	if last := c; len(e.Members) > 0 && !c.Covers(all) {
 		c = rs.census.Get(ctx, rs.reads, peerQuery("census"), func(ctx context.Context) (standbys.Census, error) {

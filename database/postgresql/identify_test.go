@@ -42,16 +42,16 @@ func (n *node) backup(name string) *node {
 // sees waits for a look that is so.
 func (n *node) sees(what string, is func(dbstate.State) bool) (s dbstate.State) {
 	n.t.Helper()
-	n.await(what, func() bool { s = n.Look(n.ctx()); return s.Up && is(s) })
+	n.await(what, func() bool { s = n.Check(n.ctx()); return s.Up && is(s) })
 	return s
 }
 
-// look waits for a whole look: on a busy machine some run out of time.
-func (n *node) look() (s dbstate.State) {
+// check waits for a whole look: on a busy machine some run out of time.
+func (n *node) check() (s dbstate.State) {
 	n.t.Helper()
 	n.await("it says how it stands", func() bool {
 		began := time.Now()
-		s = n.Look(n.ctx())
+		s = n.Check(n.ctx())
 		return s.Up && time.Since(began) < checkTime
 	})
 	return s
@@ -69,12 +69,12 @@ func named(s dbstate.State, words string) dbstate.Problem {
 func settles(a, b *node) {
 	a.t.Helper()
 	a.sees("the partner answers", func(s dbstate.State) bool {
-		if p := b.Look(b.ctx()); p.Up && (!p.Acknowledges || !p.Connected) {
+		if p := b.Check(b.ctx()); p.Up && (!p.Acknowledges || !p.Connected) {
 			must(a.t, b.Follow(b.ctx(), a.peer, true))
 			return false
 		}
-		if slices.ContainsFunc(s.Problems, func(p dbstate.Problem) bool { return p.Mendable }) {
-			must(a.t, a.Mend(a.ctx()))
+		if slices.ContainsFunc(s.Problems, func(p dbstate.Problem) bool { return p.Fixable }) {
+			must(a.t, a.Fix(a.ctx()))
 			return false
 		}
 		if !s.Waits {
@@ -96,12 +96,12 @@ func (n *node) streams() {
 	n.sees("it streams", func(s dbstate.State) bool { return s.Connected })
 }
 
-// TestACopyOfThePartner: all run at one address, so only the partner's own word tells them apart.
-func TestACopyOfThePartner(t *testing.T) {
+// TestACopyOfTheStandby: all run at one address, so only the standby's own word tells them apart.
+func TestACopyOfTheStandby(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t)
-	a.Expect(dbstate.Expected{Partner: b.peer, Members: []dbstate.Peer{b.peer}})
-	life := b.pg.data().Note().Life
+	a.Expect(dbstate.Expected{Standby: b.peer, Members: []dbstate.Peer{b.peer}})
+	runID := b.pg.data().Note().RunID
 	settles(a, b)
 
 	t.Log("neither a backup nor a snapshot can log in")
@@ -145,8 +145,8 @@ func TestACopyOfThePartner(t *testing.T) {
 		t.Errorf("with a copy beside the partner: %+v", s)
 	}
 	settles(a, b)
-	if b.pg.data().Note().Life != life || a.slots() != b.get("current_setting('primary_slot_name')") {
-		t.Errorf("the partner's life was %s and is %s; the slots are %s", life, b.pg.data().Note().Life, a.slots())
+	if b.pg.data().Note().RunID != runID || a.slots() != b.get("current_setting('primary_slot_name')") {
+		t.Errorf("the partner's life was %s and is %s; the slots are %s", runID, b.pg.data().Note().RunID, a.slots())
 	}
 
 	t.Log("a standby that takes only its slot doesn't keep it out")
@@ -161,24 +161,24 @@ func TestACopyOfThePartner(t *testing.T) {
 	orders.more(10)
 
 	t.Log("nor does a namesake keep a writer that is alone from pairing")
-	must(t, a.Unpair(a.ctx()))
+	must(t, a.DisableSync(a.ctx()))
 	a.Expect(dbstate.Expected{Members: []dbstate.Peer{b.peer}})
 	x.do("ALTER SYSTEM SET primary_conninfo = "+pgsql.Quote(conninfo(a.peer, b.ownName())), "SELECT pg_reload_conf()")
 	b.sees("the partner notices", func(s dbstate.State) bool { return !s.Acknowledges })
 	must(t, b.Follow(b.ctx(), a.peer, true))
-	must(t, a.Pair(a.ctx(), b.peer))
+	must(t, a.EnableSync(a.ctx(), b.peer))
 	orders.more(10)
 	must(t, a.Kill(a.ctx()))
 	b.takeOver()
 	b.has(orders)
 }
 
-// TestABackupOfAnEarlierReleasesPartner has the password, the name and the slot. The partner gets
+// TestABackupOfAnEarlierReleasesStandby has the password, the name and the slot. The standby gets
 // others without leaving the pair.
-func TestABackupOfAnEarlierReleasesPartner(t *testing.T) {
+func TestABackupOfAnEarlierReleasesStandby(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t)
-	life, old := b.pg.data().Note().Life, b.ownName()
+	runID, old := b.pg.data().Note().RunID, b.ownName()
 	password, err := a.conns.password(a.ctx())
 	must(t, err)
 	must(t, b.pg.data().Write(datadir.ExposedPasswordFile, datadir.PasswordLine(password)))
@@ -197,17 +197,17 @@ func TestABackupOfAnEarlierReleasesPartner(t *testing.T) {
 		t.Fatal("the partner has changed its connection by itself")
 	}
 	t.Log("while the partner's daemon is the old one, its name counts")
-	a.Expect(dbstate.Expected{Partner: b.peer, Members: []dbstate.Peer{b.peer}})
-	a.sees("the name should change", func(s dbstate.State) bool { return named(s, "restored from its backup").Mendable })
-	must(t, a.Mend(a.ctx()))
+	a.Expect(dbstate.Expected{Standby: b.peer, Members: []dbstate.Peer{b.peer}})
+	a.sees("the name should change", func(s dbstate.State) bool { return named(s, "restored from its backup").Fixable })
+	must(t, a.Fix(a.ctx()))
 	orders.more(10)
 	a.sees("nothing else is to do", func(s dbstate.State) bool {
 		return s.Waits && len(s.Answering) == 1 && s.Unsure == "" && named(s, "restored from its backup").Text == ""
 	})
 
 	settles(a, b)
-	if b.pg.data().Note().Life != life || b.ownName() == old || b.pg.data().PasswordExposed() {
-		t.Fatalf("the partner is %s in the life %s", b.ownName(), b.pg.data().Note().Life)
+	if b.pg.data().Note().RunID != runID || b.ownName() == old || b.pg.data().PasswordExposed() {
+		t.Fatalf("the partner is %s in the life %s", b.ownName(), b.pg.data().Note().RunID)
 	}
 	must(t, b.process.Shutdown(b.ctx()))
 	must(t, x.pg.autoconf().Configure(autoconf.Set("primary_slot_name", ""))) // its slot is gone
@@ -228,7 +228,7 @@ func impersonated(s dbstate.State) bool {
 	})
 }
 
-func TestOnlyOneLookWaitsForASilentNode(t *testing.T) {
+func TestOnlyOneCheckWaitsForASilentNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var lane runner.Lane
 		var cache runner.Cache[bool]

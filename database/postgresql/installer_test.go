@@ -36,7 +36,7 @@ func TestSetupRestart(t *testing.T) {
 	}
 	asBefore := func() {
 		t.Helper()
-		if !a.look().Writable || a.get("SELECT count(*) FROM public.sessions") != "1" || a.get("current_setting('listen_addresses')") != "127.0.0.1" {
+		if !a.check().Writable || a.get("SELECT count(*) FROM public.sessions") != "1" || a.get("current_setting('listen_addresses')") != "127.0.0.1" {
 			t.Fatal("the server isn't as it was")
 		}
 	}

@@ -105,11 +105,11 @@ func (pg *instance) exclusively(ctx context.Context, edit func() error) error {
 // lifecycle records why the server is down or about to exit. The steps and the probe share it.
 type lifecycle struct {
 	pg          *instance
-	endsAtCrash atomic.Pointer[postmaster.Life] // as last seen; nil without restart_after_crash off
-	handedOver  atomic.Pointer[local.Process]   // stopped by a switchover; nil after a start
-	sameLimits  atomic.Bool                     // that server ran with the limits that its files set
-	rewinds     atomic.Bool                     // pg_rewind is running, and was not interrupted
-	restarting  atomic.Bool                     // a step restarts the server, which counts as up
+	endsAtCrash atomic.Pointer[postmaster.Run] // as last seen; nil without restart_after_crash off
+	handedOver  atomic.Pointer[local.Process]  // stopped by a switchover; nil after a start
+	sameLimits  atomic.Bool                    // that server ran with the limits that its files set
+	rewinds     atomic.Bool                    // pg_rewind is running, and was not interrupted
+	restarting  atomic.Bool                    // a step restarts the server, which counts as up
 	spaces      tablespace.Watch
 }
 

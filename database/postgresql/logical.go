@@ -28,14 +28,14 @@ type primarySlots struct {
 }
 
 // logicalPrimary reads a primary's logical slots.
-func (c *session) logicalPrimary(ctx context.Context, f replstate.Facts) (w logical.Writer, err error) {
+func (c *session) logicalPrimary(ctx context.Context, f replstate.Facts) (w logical.Primary, err error) {
 	w.Prefix, w.Waits = slots.Prefix, f.Awaited() != nil
 	if w.Server, err = logical.Read(ctx, c.Rows); err != nil {
 		return w, err
 	}
 	r, err := c.Row(ctx, `SELECT slot_name FROM pg_replication_slots JOIN pg_stat_replication ON pid = active_pid
 		WHERE sync_state = 'sync' AND starts_with(slot_name, `+pgsql.Quote(slots.Prefix)+")")
-	w.PartnerSlot = r["slot_name"]
+	w.StandbySlot = r["slot_name"]
 	return w, err
 }
 
@@ -50,7 +50,7 @@ func (ls *logicalSlots) readStandby(ctx context.Context, c *session, f replstate
 		known = ls.primary.Get(ctx, ls.reads, peerQuery("slots"), func(ctx context.Context) (primarySlots, error) { return ls.askPrimary(ctx, f.Follows(), own), nil })
 	}
 	if known.source == f.Follows() {
-		standby.Writers, lacked = known.slots, known.lacked
+		standby.Primaries, lacked = known.slots, known.lacked
 	}
 	return standby, lacked, nil
 }
@@ -59,7 +59,7 @@ func (ls *logicalSlots) readStandby(ctx context.Context, c *session, f replstate
 func (ls *logicalSlots) askPrimary(ctx context.Context, source netip.AddrPort, own logical.Standby) primarySlots {
 	was := ls.primary.Last()
 	err := ls.conns.onPrimary(ctx, source, func(there *session) (err error) {
-		own.Writers, err = logical.Slots(ctx, there.Rows)
+		own.Primaries, err = logical.Slots(ctx, there.Rows)
 		return err
 	})
 	switch {
@@ -70,7 +70,7 @@ func (ls *logicalSlots) askPrimary(ctx context.Context, source netip.AddrPort, o
 	case was.lacked.IsZero() || was.source != source:
 		was.lacked = time.Now()
 	}
-	return primarySlots{source, own.Writers, was.lacked}
+	return primarySlots{source, own.Primaries, was.lacked}
 }
 
 // problems omits what can't be read, because a lossless failover doesn't depend on it.
@@ -105,7 +105,7 @@ func (ls *logicalSlots) fix(ctx context.Context, c *session, f replstate.Facts) 
 		return err
 	}
 	return standby.Replace(ctx, c.Rows, func(ctx context.Context, query string) (rows []pgsql.Row, err error) {
-		err = ls.conns.using(ctx, ls.conns.beats, func(another *session) error {
+		err = ls.conns.using(ctx, ls.conns.heartbeats, func(another *session) error {
 			rows, err = another.Rows(ctx, query)
 			return err
 		})

@@ -24,11 +24,11 @@ func logicalPair(t *testing.T, more ...string) (a, b *node, copies bool) {
 // slotProblem is the first one about logical slots that solevip can't mend. It mends the others,
 // as the keeper would.
 func (n *node) slotProblem() (found dbstate.Problem) {
-	for _, p := range n.Look(n.ctx()).Problems {
+	for _, p := range n.Check(n.ctx()).Problems {
 		switch {
 		case p.Code != problem.SlotNotCopied:
-		case p.Mendable:
-			must(n.t, n.Mend(n.ctx()))
+		case p.Fixable:
+			must(n.t, n.Fix(n.ctx()))
 		case found.Text == "":
 			found = p
 		}
@@ -56,13 +56,13 @@ func TestASlotWithoutFailoverIsNamed(t *testing.T) {
 	if p := a.slotProblem(); !strings.HasSuffix(p.Text, ": plain") || p.Breaks || p.LostByMove {
 		t.Errorf("the writer reports %+v", p)
 	}
-	must(t, a.Close(a.ctx(), false))
+	must(t, a.Demote(a.ctx(), false))
 	b.takeOver()
 	must(t, a.Start(a.ctx(), database.Replica))
 	must(t, a.Follow(a.ctx(), b.peer, true))
-	must(t, a.Mend(a.ctx()))
+	must(t, a.Fix(a.ctx()))
 	left := func(p dbstate.Problem) bool { return strings.Contains(p.Remedy, "pg_drop_replication_slot('plain')") }
-	if problems := a.Look(a.ctx()).Problems; !slices.ContainsFunc(problems, left) {
+	if problems := a.Check(a.ctx()).Problems; !slices.ContainsFunc(problems, left) {
 		t.Errorf("the former writer dropped its slot, or doesn't name it: %+v", problems)
 	}
 }
@@ -85,7 +85,7 @@ func TestASlotIsNoticedWhileWALLevelIsReplica(t *testing.T) {
 		return b.slotProblem().Text == "" && b.hasCopyOf("cdc")
 	})
 	a.do("INSERT INTO public.orders VALUES (7)")
-	must(t, a.Close(a.ctx(), true))
+	must(t, a.Demote(a.ctx(), true))
 	b.takeOver()
 	b.slotProblem()
 	if got := b.consume("cdc"); !slices.Equal(got, []string{"7"}) {
@@ -96,40 +96,40 @@ func TestASlotIsNoticedWhileWALLevelIsReplica(t *testing.T) {
 // The consumer reads nothing between the moves, so no copy can become ready by its progress.
 func TestAFailoverSlotSurvivesMoves(t *testing.T) {
 	tier.Lab(t)
-	writer, standby, copies := logicalPair(t)
+	primary, standby, copies := logicalPair(t)
 	if !copies {
 		tier.Skip(t, tier.Inapplicable, "needs PostgreSQL 17 or later, in SOLEVIP_POSTGRESQL")
 	}
-	writer.do("SELECT pg_create_logical_replication_slot('cdc', 'test_decoding', false, false, true)")
+	primary.do("SELECT pg_create_logical_replication_slot('cdc', 'test_decoding', false, false, true)")
 	standby.await("the standby misses the slot", func() bool { return standby.slotProblem().LostByMove })
 	standby.await("the slot is copied", func() bool {
-		writer.do("SELECT pg_log_standby_snapshot()")
-		writer.consume("cdc")
+		primary.do("SELECT pg_log_standby_snapshot()")
+		primary.consume("cdc")
 		return standby.slotProblem().Text == ""
 	})
 	const place = "SELECT (restart_lsn, confirmed_flush_lsn, catalog_xmin) FROM pg_replication_slots WHERE slot_name = 'cdc'"
-	standby.await("the copy has the consumer's last advance", func() bool { return standby.get(place) == writer.get(place) })
+	standby.await("the copy has the consumer's last advance", func() bool { return standby.get(place) == primary.get(place) })
 	var want []string
 	for move := range 3 {
-		writer.slotProblem()
-		if gate, slot := writer.get("current_setting('synchronized_standby_slots')"), standby.get("current_setting('primary_slot_name')"); gate != slot {
+		primary.slotProblem()
+		if gate, slot := primary.get("current_setting('synchronized_standby_slots')"), standby.get("current_setting('primary_slot_name')"); gate != slot {
 			t.Errorf("consumers wait for %q, and the partner has the slot %q", gate, slot)
 		}
 		want = append(want, strconv.Itoa(move))
-		writer.do(fmt.Sprintf("INSERT INTO public.orders VALUES (%d)", move))
-		must(t, writer.Close(writer.ctx(), true))
-		writer, standby = standby, writer
-		writer.takeOver()
+		primary.do(fmt.Sprintf("INSERT INTO public.orders VALUES (%d)", move))
+		must(t, primary.Demote(primary.ctx(), true))
+		primary, standby = standby, primary
+		primary.takeOver()
 		must(t, standby.Start(standby.ctx(), database.Replica))
-		must(t, standby.Follow(standby.ctx(), writer.peer, true))
-		must(t, writer.Pair(writer.ctx(), standby.peer))
+		must(t, standby.Follow(standby.ctx(), primary.peer, true))
+		must(t, primary.EnableSync(primary.ctx(), standby.peer))
 		standby.await("the former writer has a copy", func() bool { return standby.slotProblem().Text == "" && standby.hasCopyOf("cdc") })
 	}
-	writer.slotProblem()
+	primary.slotProblem()
 	must(t, standby.Kill(standby.ctx()))
-	must(t, writer.Unpair(writer.ctx()))
-	writer.slotProblem() // or the consumer would wait for the dead partner
-	if got := writer.consume("cdc"); !slices.Equal(got, want) {
+	must(t, primary.DisableSync(primary.ctx()))
+	primary.slotProblem() // or the consumer would wait for the dead partner
+	if got := primary.consume("cdc"); !slices.Equal(got, want) {
 		t.Errorf("the consumer gets the orders %v, want %v", got, want)
 	}
 }
@@ -143,8 +143,8 @@ func TestAnOperatorsSettingsForSlotsStay(t *testing.T) {
 	a.do("SELECT pg_create_physical_replication_slot('far')", "ALTER SYSTEM SET synchronized_standby_slots = 'far'", "SELECT pg_reload_conf()",
 		"SELECT pg_create_logical_replication_slot('cdc', 'test_decoding', false, false, true)")
 	b.await("the standby misses the slot", func() bool { return b.slotProblem().LostByMove })
-	must(t, a.Mend(a.ctx()))
-	must(t, b.Mend(b.ctx()))
+	must(t, a.Fix(a.ctx()))
+	must(t, b.Fix(b.ctx()))
 	if p := b.slotProblem(); !p.Warns || !strings.Contains(p.Remedy, "hot_standby_feedback") {
 		t.Errorf("the standby reports %+v", p)
 	}

@@ -68,18 +68,18 @@ type answer struct {
 }
 
 const (
-	checkTime   = 900 * time.Millisecond // limits the whole of [Server.Look]
+	checkTime   = 900 * time.Millisecond // limits the whole of [Server.Check]
 	examineTime = 5 * time.Second        // limits one examination of the local server
 	answerLasts = 3 * time.Second        // is how long an answer is used while the next one is late
 	errLocked   = "55P03"
 )
 
-func (p *probe) Look(ctx context.Context) dbstate.State {
+func (p *probe) Check(ctx context.Context) dbstate.State {
 	restarting := p.lifecycle.restarting.Load()
 	state := p.check(ctx)
 	if !state.Up && (restarting || p.lifecycle.restarting.Load()) {
 		// A step restarts the server. If it counted as down, the node would give up the group.
-		state = dbstate.State{Up: true, Life: p.pg.data().Note().Life, Lag: -1}
+		state = dbstate.State{Up: true, RunID: p.pg.data().Note().RunID, Lag: -1}
 	}
 	if state.Problems = p.withConflicts(ctx, state); !state.Up {
 		state.Problems = p.lifecycle.spaces.Explain(p.pg.exchange(), state.Problems)
@@ -246,11 +246,11 @@ func (p *probe) examine(ctx context.Context) (dbstate.State, error) {
 	if !f.Standby() && f.Activity["full"] != "t" { // the progress poll must not take one of the last connections
 		p.conns.polls.Warm()
 	}
-	var life *postmaster.Life
+	var run *postmaster.Run
 	if f.Settings["restart_after_crash"] == "off" {
-		life = &postmaster.Life{First: first, Checkpointer: p.pg.kernel().Child(f.Activity["checkpointer"])}
+		run = &postmaster.Run{First: first, Checkpointer: p.pg.kernel().Child(f.Activity["checkpointer"])}
 	}
-	p.lifecycle.endsAtCrash.Store(life)
+	p.lifecycle.endsAtCrash.Store(run)
 	state := f.State()
 	state.Started, state.Slots = fmt.Sprint(first), slots.ListUsers(f, p.pg.data().Major())
 	if state.Recovery = p.pg.recoveryStage(ctx, f); state.Recovery != "" { // the advice for a standby would undo it
@@ -280,7 +280,7 @@ func (p *probe) examine(ctx context.Context) (dbstate.State, error) {
 		state.Answering, state.Acks = a.Addresses(), &acks
 		state.Problems = append(state.Problems, a.Problems()...)
 		for _, slot := range slots.Abandoned(f, a, len(p.replicas.expected().Members)) {
-			state.Problems = append(state.Problems, dbstate.Problem{Code: problem.SlotKeepsLog, Text: "the slot " + slot + " is unused and retains WAL", Mendable: true})
+			state.Problems = append(state.Problems, dbstate.Problem{Code: problem.SlotKeepsLog, Text: "the slot " + slot + " is unused and retains WAL", Fixable: true})
 		}
 	}
 	if err != nil {
@@ -311,7 +311,7 @@ func (p *probe) awaitUp(ctx context.Context) dbstate.State {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	for {
-		if state := p.Look(ctx); state.Up || !sleep.For(ctx, 100*time.Millisecond) {
+		if state := p.Check(ctx); state.Up || !sleep.For(ctx, 100*time.Millisecond) {
 			return state
 		}
 	}

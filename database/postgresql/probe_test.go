@@ -24,12 +24,12 @@ func (n *node) change(statements ...string) dbstate.State {
 	return n.sees("it answers", func(s dbstate.State) bool { return s.Unsure == "" })
 }
 
-// TestTheNextLookShowsIt: each way in which commits stop waiting for the partner alone.
-func TestTheNextLookShowsIt(t *testing.T) {
+// TestTheNextCheckShowsIt: each way in which commits stop waiting for the standby alone.
+func TestTheNextCheckShowsIt(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t)
 	own := a.get("current_setting('synchronous_standby_names')")
-	for _, names := range []string{"", "*", "ANY 1 (" + own + ", other)", own + ", other", "other", pgsql.Ident(standbys.PartnerPrefix + "OTHER")} {
+	for _, names := range []string{"", "*", "ANY 1 (" + own + ", other)", own + ", other", "other", pgsql.Ident(standbys.StandbyPrefix + "OTHER")} {
 		if a.change("ALTER SYSTEM SET synchronous_standby_names = " + pgsql.Quote(names)).Waits {
 			t.Errorf("%q counts as the wait for the partner", names)
 		}
@@ -40,10 +40,10 @@ func TestTheNextLookShowsIt(t *testing.T) {
 
 	t.Log("a setting of solevip's own role hides nothing")
 	s := a.change("ALTER ROLE CURRENT_USER SET synchronous_commit = on", "ALTER SYSTEM SET synchronous_commit = off")
-	if p := named(s, "synchronous_commit is off"); s.Waits || !p.Breaks || !p.Mendable {
+	if p := named(s, "synchronous_commit is off"); s.Waits || !p.Breaks || !p.Fixable {
 		t.Errorf("%+v", s)
 	}
-	must(t, a.Open(a.ctx(), true))
+	must(t, a.Promote(a.ctx(), true))
 	if s := a.change(); !s.Waits || a.awaited() != b.ownName() {
 		t.Errorf("the wait for the partner isn't on again: %+v", s)
 	}
@@ -71,7 +71,7 @@ func TestTheNextLookShowsIt(t *testing.T) {
 			t.Errorf("on %s: %+v", n.name, p)
 		}
 	}
-	if err := a.Unpair(a.ctx()); err == nil || !strings.Contains(err.Error(), "line 1") {
+	if err := a.DisableSync(a.ctx()); err == nil || !strings.Contains(err.Error(), "line 1") {
 		t.Errorf("the wait goes on, and ending it says %v", err)
 	}
 }
@@ -136,8 +136,8 @@ func TestAStandbyThatDoesNotApply(t *testing.T) {
 	}
 }
 
-// TestTheFirstLookAfterItsDeath finds the server gone, also while a child has no title yet.
-func TestTheFirstLookAfterItsDeath(t *testing.T) {
+// TestTheFirstCheckAfterItsDeath finds the server gone, also while a child has no title yet.
+func TestTheFirstCheckAfterItsDeath(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a")
@@ -160,7 +160,7 @@ func TestTheFirstLookAfterItsDeath(t *testing.T) {
 		}
 	}
 	must(t, first.Kill(a.ctx()))
-	if s := a.Look(a.ctx()); s.Up || s.Process != dbstate.ProcessGone || a.PID() != 0 {
+	if s := a.Check(a.ctx()); s.Up || s.Process != dbstate.ProcessGone || a.PID() != 0 {
 		t.Errorf("PID is %d: %+v", a.PID(), s)
 	}
 }

@@ -46,7 +46,7 @@ func checkSubscriptions(ctx context.Context, c *session, state *dbstate.State) {
 	if names, _ := subscriptions.ListAsynchronous(ctx, c); len(names) > 0 {
 		state.Due = append(state.Due, dbstate.SyncSubscriptions)
 		state.Problems = append(state.Problems, dbstate.Problem{
-			Code: problem.BeingMended,
+			Code: problem.BeingFixed,
 			Text: "solevip sets synchronous_commit = on for these subscriptions: " + strings.Join(names, ", "),
 		})
 	}
@@ -73,7 +73,7 @@ func (p *probe) checkRare(ctx context.Context, c *session, f replstate.Facts) []
 		return old.found
 	}
 	if lacksConnect && !f.Standby() {
-		found = append(found, dbstate.Problem{Code: problem.BeingMended, Text: "solevip grants CONNECT on the database postgres to " + pgrole.Name, Mendable: true})
+		found = append(found, dbstate.Problem{Code: problem.BeingFixed, Text: "solevip grants CONNECT on the database postgres to " + pgrole.Name, Fixable: true})
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -87,7 +87,7 @@ func (p *probe) drainProblems() []dbstate.Problem {
 	if !p.pg.autoconf().Draining() {
 		return nil
 	}
-	return []dbstate.Problem{{Code: problem.BeingMended, Text: "default_transaction_read_only is on for a switchover; solevip turns it off afterwards", Mendable: true}}
+	return []dbstate.Problem{{Code: problem.BeingFixed, Text: "default_transaction_read_only is on for a switchover; solevip turns it off afterwards", Fixable: true}}
 }
 
 // unitProblems reports a drop-in that is missing, or of an older release.
@@ -117,7 +117,7 @@ func (p *probe) nameOutdated(ctx context.Context, f replstate.Facts) bool {
 		check = p.nameCheck.Get(ctx, p.reads, peerQuery("name"), func(ctx context.Context) (nameCheck, error) {
 			var d standbys.NameUse
 			err := p.conns.onPrimary(ctx, source, func(there *session) (err error) {
-				d, err = standbys.ReadNameUse(ctx, there, f.Note.Life, who)
+				d, err = standbys.ReadNameUse(ctx, there, f.Note.RunID, who)
 				return err
 			})
 			return nameCheck{time.Now(), source, who, err != nil, d.Awaited != "" && d.Awaited != who || d.Awaited == "" && d.Connections > 1}, nil

@@ -29,7 +29,7 @@ func TestProblems(t *testing.T) {
 	a := newNode(t, "a")
 	a.open()
 	a.do("ALTER SYSTEM RESET fsync", "SELECT pg_reload_conf()") // off in the file
-	a.await("it is told of fsync", func() bool { return strings.Contains(text(a.Look(a.ctx())), "fsync") })
+	a.await("it is told of fsync", func() bool { return strings.Contains(text(a.Check(a.ctx())), "fsync") })
 	a.do("ALTER SYSTEM SET fsync = on", "SELECT pg_reload_conf()")
 	for _, row := range []struct{ do, want string }{
 		{"ALTER SYSTEM SET synchronous_commit = local", "synchronous_commit is local"},
@@ -44,11 +44,11 @@ func TestProblems(t *testing.T) {
 	} {
 		a.do(append(strings.Split(row.do, "; "), "SELECT pg_reload_conf()")...)
 		var remedy string
-		look := func() bool {
+		check := func() bool {
 			a.probe.mu.Lock()
 			a.probe.rare.at = time.Time{} // it is looked for every few seconds
 			a.probe.mu.Unlock()
-			for _, p := range a.look().Problems {
+			for _, p := range a.check().Problems {
 				if strings.Contains(p.Text, row.want) {
 					remedy = p.Remedy
 					return true
@@ -56,10 +56,10 @@ func TestProblems(t *testing.T) {
 			}
 			return false
 		}
-		a.await(row.want, look)
+		a.await(row.want, check)
 		remedy = strings.TrimPrefix(remedy, "unless that is intended: ")
 		a.do(append(strings.Split(remedy, "; "), "SELECT pg_reload_conf()")...)
-		a.await("it is gone: "+row.want, func() bool { return !look() })
+		a.await("it is gone: "+row.want, func() bool { return !check() })
 	}
 }
 

@@ -76,7 +76,7 @@ func (p *process) prepare(ctx context.Context, role database.Role) error {
 	if err := p.killListed(ctx, p.pg.processes); err != nil { // no server starts while the old shared memory is in use
 		return err
 	}
-	if err := p.pg.exchange().Mend(); err != nil {
+	if err := p.pg.exchange().Fix(); err != nil {
 		return fmt.Errorf("restore the data that were being replaced: %w", err)
 	}
 	if p.pg.exchange().Pending() { // new data are in place, and an interrupted rewind was the old data's
@@ -95,7 +95,7 @@ func (p *process) prepare(ctx context.Context, role database.Role) error {
 	if role == database.Replica {
 		p.lifecycle.spaces.Starting(ctx, p.pg.exchange(), p.spaceRecords)
 	}
-	if role == database.Writer { // it has all WAL, and no server to stream from
+	if role == database.Primary { // it has all WAL, and no server to stream from
 		return p.pg.autoconf().Configure(autoconf.Set("primary_conninfo", ""))
 	}
 	return nil

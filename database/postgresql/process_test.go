@@ -57,12 +57,12 @@ func TestAStartThatIsJoinedKeepsItsLimits(t *testing.T) {
 	}
 }
 
-// TestAFormerWriterFollowsWhileItsUnitStarts: the unit's last command then comes during a step.
-func TestAFormerWriterFollowsWhileItsUnitStarts(t *testing.T) {
+// TestAFormerPrimaryFollowsWhileItsUnitStarts: the unit's last command then comes during a step.
+func TestAFormerPrimaryFollowsWhileItsUnitStarts(t *testing.T) {
 	tier.Lab(t)
 	a := newNode(t, "a", "restore_command = 'false'")
 	a.open()
-	must(t, a.Close(a.ctx(), true))
+	must(t, a.Demote(a.ctx(), true))
 	a.awaitBackground()
 	must(t, writeProgram(a.dir+"/systemctl", "#!/bin/sh\n[ $1 = start ] || exit 0\ntouch "+a.dir+"/asked\nexec sleep 1000\n"))
 	t.Setenv("PATH", a.dir+":"+os.Getenv("PATH"))
@@ -95,10 +95,10 @@ func TestAnotherServerAtTheSocketIsLeftAlone(t *testing.T) {
 	if _, err := s.Setup(a.ctx(), database.Plan{Data: true}); err == nil || !strings.Contains(err.Error(), "database.data") {
 		t.Errorf("setup: %v", err)
 	}
-	if s.Close(a.ctx(), false) == nil || s.Kill(a.ctx()) == nil || s.Look(a.ctx()).Process == dbstate.ProcessGone {
+	if s.Demote(a.ctx(), false) == nil || s.Kill(a.ctx()) == nil || s.Check(a.ctx()).Process == dbstate.ProcessGone {
 		t.Error("the server counts as demoted or down")
 	}
-	if !a.look().Writable {
+	if !a.check().Writable {
 		t.Error("the other server was demoted")
 	}
 }

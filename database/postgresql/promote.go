@@ -16,9 +16,9 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 )
 
-// Open kills a server that isn't promoted in time. A promotion can't be cancelled, so the server
+// Promote kills a server that isn't promoted in time. A promotion can't be cancelled, so the server
 // would otherwise become writable after the caller has given up.
-func (r *role) Open(ctx context.Context, wait bool) error {
+func (r *role) Promote(ctx context.Context, wait bool) error {
 	r.pg.exchange().ShareLostAndFound() // the old primary's rewind reads these directories
 	c, err := r.conns.session(ctx)
 	if err != nil {
@@ -78,7 +78,7 @@ func (r *role) configurePrimary(ctx context.Context, c *session, wait bool) (f r
 	if f.Standby() && (f.Receiver != nil || !f.Settled()) {
 		return f, nil, fmt.Errorf("the standby is still streaming, or has only replayed up to %s of %s", f.Server["at"], f.Server["received"])
 	}
-	n, fill := f.Note.Unpaired(), func() error { return nil }
+	n, fill := f.Note.WithoutStandby(), func() error { return nil }
 	if f.Standby() {
 		fill = r.prepareArchive(ctx, c, f, &n)
 	}
@@ -205,14 +205,14 @@ func (r *role) lowerLimits(ctx context.Context, wait bool) error {
 	if _, err := r.pg.programs.Output(brief, "postgres", append(append([]string{"--single"}, r.pg.programs.ServerArgs()...), "postgres")...); err != nil {
 		r.pg.o.Log.Warn("settings not lowered; the server keeps the higher values", "err", err)
 	}
-	if err := r.process.Start(ctx, database.Writer); err != nil {
+	if err := r.process.Start(ctx, database.Primary); err != nil {
 		return err
 	}
 	if err := r.pg.data().Remove(limits.OverrideFile); err != nil { // one attempt is enough
 		return err
 	}
-	if _, err := r.Complete(ctx); err != nil {
+	if _, err := r.CatchUp(ctx); err != nil {
 		return err
 	}
-	return r.Open(ctx, wait)
+	return r.Promote(ctx, wait)
 }

@@ -35,18 +35,18 @@ func TestPairIsInForce(t *testing.T) {
 	must(t, checkpointer.Signal(syscall.SIGSTOP))
 	ctx, cancel := context.WithTimeout(a.ctx(), 2*time.Second)
 	defer cancel()
-	if err := a.Pair(ctx, b.peer); err == nil {
+	if err := a.EnableSync(ctx, b.peer); err == nil {
 		t.Error("paired, though nobody waits yet")
 	}
 	must(t, checkpointer.Signal(syscall.SIGCONT))
-	must(t, a.Pair(a.ctx(), b.peer))
-	if state := a.look(); !state.Waits || len(state.Answering) != 1 || a.pg.data().Note().With != b.pg.data().Note().Life {
+	must(t, a.EnableSync(a.ctx(), b.peer))
+	if state := a.check(); !state.Waits || len(state.Answering) != 1 || a.pg.data().Note().With != b.pg.data().Note().RunID {
 		t.Errorf("%+v", state)
 	}
 	a.do("ALTER SYSTEM SET synchronous_commit = local", "SELECT pg_reload_conf()")
-	a.await("it is seen that commits don't wait", func() bool { state := a.Look(a.ctx()); return state.Up && !state.Waits })
-	must(t, a.Pair(a.ctx(), b.peer))
-	a.await("they do again", func() bool { return a.Look(a.ctx()).Waits })
+	a.await("it is seen that commits don't wait", func() bool { state := a.Check(a.ctx()); return state.Up && !state.Waits })
+	must(t, a.EnableSync(a.ctx(), b.peer))
+	a.await("they do again", func() bool { return a.Check(a.ctx()).Waits })
 }
 
 // TestFailedOpen: a promotion goes on when nobody waits for it any more, so the server is killed.
@@ -54,15 +54,15 @@ func TestFailedOpen(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a")
-	must(t, a.Start(a.ctx(), database.Writer))
-	_, err := a.Complete(a.ctx())
+	must(t, a.Start(a.ctx(), database.Primary))
+	_, err := a.CatchUp(a.ctx())
 	must(t, err)
 	startup := a.child("startup")
 	must(t, startup.Signal(syscall.SIGSTOP))
 	ctx, cancel := context.WithCancel(a.ctx())
 	defer cancel()
 	opened := make(chan error, 1)
-	go func() { opened <- a.Open(ctx, false) }()
+	go func() { opened <- a.Promote(ctx, false) }()
 	a.awaitFile(a.pg.data().Path("promote"))
 	time.AfterFunc(time.Second, cancel)
 	if err := <-opened; err == nil {
@@ -71,8 +71,8 @@ func TestFailedOpen(t *testing.T) {
 	if a.pg.runs() {
 		t.Error("it may open at any moment")
 	}
-	must(t, a.Start(a.ctx(), database.Writer))
-	if a.look().Writable {
+	must(t, a.Start(a.ctx(), database.Primary))
+	if a.check().Writable {
 		t.Error("it opened by itself")
 	}
 }
@@ -98,9 +98,9 @@ func TestALogThatEndsInsideARecord(t *testing.T) {
 	must(t, a.Kill(a.ctx()))
 	ctx, cancel := context.WithTimeout(b.ctx(), time.Minute)
 	defer cancel()
-	_, err = b.Complete(ctx)
+	_, err = b.CatchUp(ctx)
 	must(t, err)
-	must(t, b.Open(ctx, false))
+	must(t, b.Promote(ctx, false))
 	b.has(orders)
 	if _, err := os.Stat(b.pg.data().Path(datadir.StandbyFile)); err == nil {
 		t.Error("an open server has standby.signal: it would stop writing when one of its processes crashes")

@@ -45,7 +45,7 @@ func (r *role) endRecovery(ctx context.Context) error {
 	if err := errors.Join(r.process.Shutdown(ctx), r.pg.data().NewIncarnation()); err != nil {
 		return err
 	}
-	return r.process.Start(ctx, database.Writer)
+	return r.process.Start(ctx, database.Primary)
 }
 
 // promoteAtTarget resumes replay, which promotes a server only at its target. pg_promote() would

@@ -40,19 +40,19 @@ func TestPointInTimeRecovery(t *testing.T) {
 			text, _ := data.Read(c.file)
 			must(t, data.Write(c.file, string(text)+shelf.restore()+"\n"+c.settings))
 			must(t, data.Write(datadir.RecoveryFile, ""))
-			if s := b.Look(b.ctx()); s.Recovery != dbstate.Recovering {
+			if s := b.Check(b.ctx()); s.Recovery != dbstate.Recovering {
 				t.Fatalf("the request goes unseen: %+v", s)
 			}
 			must(t, b.Start(b.ctx(), database.Replica))
 			if c.rows == "" {
-				if _, err := b.Complete(b.ctx()); err == nil || b.change().Recovery != dbstate.Recovering {
+				if _, err := b.CatchUp(b.ctx()); err == nil || b.change().Recovery != dbstate.Recovering {
 					t.Fatalf("the recovery has ended before its target: %v", err)
 				}
 				return
 			}
 			b.sees("the target", func(s dbstate.State) bool { return s.Recovery == dbstate.Recovered })
 			must(t, b.process.Shutdown(b.ctx()))
-			must(t, b.Start(b.ctx(), database.Writer))
+			must(t, b.Start(b.ctx(), database.Primary))
 			b.sees("the target after a restart", func(s dbstate.State) bool { return s.Recovery == dbstate.Recovered })
 			if c.name == "resumed by hand" {
 				b.do("SELECT pg_wal_replay_resume()")
@@ -72,9 +72,9 @@ func TestARewindKeepsTheServersLog(t *testing.T) {
 	a, b := newServers(t, "logging_collector = on", "log_directory = 'messages'", "log_filename = 'today'")
 	b.takeOver()
 	a.do("DO $$BEGIN RAISE LOG 'last words'; END$$", "CHECKPOINT")
-	was := a.pg.data().Note().Life
+	was := a.pg.data().Note().RunID
 	must(t, a.Follow(a.ctx(), b.peer, true))
-	if text, err := a.pg.data().Read("messages/today"); !strings.Contains(string(text), "last words") || a.pg.data().Note().Life == was {
+	if text, err := a.pg.data().Read("messages/today"); !strings.Contains(string(text), "last words") || a.pg.data().Note().RunID == was {
 		t.Errorf("no rewind, or the log is lost: %v\n%s", err, text)
 	}
 }

@@ -19,10 +19,10 @@ func TestAChangeIsInForceWhenItsStepEnds(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a")
-	must(t, a.Start(a.ctx(), database.Writer))
-	_, err := a.Complete(a.ctx())
+	must(t, a.Start(a.ctx(), database.Primary))
+	_, err := a.CatchUp(a.ctx())
 	must(t, err)
-	must(t, a.Open(a.ctx(), true))
+	must(t, a.Promote(a.ctx(), true))
 	adoption, err := a.PlanAdoption(a.ctx(), []database.Setting{{Name: "TimeZone", Value: "Europe/Oslo"}})
 	if err != nil || len(adoption.Steps) != 1 {
 		t.Fatalf("plan for another time zone: %+v, %v", adoption, err)
@@ -36,8 +36,8 @@ func TestAChangeIsInForceWhenItsStepEnds(t *testing.T) {
 	}{
 		{adoption.Steps[0].Do, "TimeZone", "Europe/Oslo"},
 		{a.conns.with((*session).drain), "default_transaction_read_only", "on"},
-		{a.Reopen, "default_transaction_read_only", "off"},
-		{a.Unpair, "synchronous_standby_names", ""},
+		{a.UndoDemote, "default_transaction_read_only", "off"},
+		{a.DisableSync, "synchronous_standby_names", ""},
 	} {
 		a.delaySignals()
 		must(t, step.do(a.ctx()))
@@ -101,7 +101,7 @@ func TestAWrittenSettingIsOnlyReloaded(t *testing.T) {
 	a.do("ALTER SYSTEM SET synchronous_standby_names = ''")
 	before, err := os.Stat(a.pg.data().Path(datadir.SettingsFile))
 	must(t, err)
-	must(t, a.Unpair(a.ctx()))
+	must(t, a.DisableSync(a.ctx()))
 	if after, err := os.Stat(a.pg.data().Path(datadir.SettingsFile)); err != nil || !os.SameFile(before, after) {
 		t.Errorf("the file was written again: %v", err)
 	}

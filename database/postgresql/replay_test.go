@@ -23,7 +23,7 @@ func TestReceivedCommitsSurviveRestarts(t *testing.T) {
 	if err := b.Follow(b.ctx(), a.peer, true); err == nil {
 		t.Error("it follows a primary that is down")
 	}
-	for _, role := range []database.Role{database.Replica, database.Writer} {
+	for _, role := range []database.Role{database.Replica, database.Primary} {
 		must(t, b.Kill(b.ctx()))
 		must(t, b.Start(b.ctx(), role))
 	}

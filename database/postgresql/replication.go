@@ -68,10 +68,10 @@ func (r *replication) Admit(ctx context.Context, node string, seen netip.Addr, m
 	})
 }
 
-// Mend evicts foreign replicas first.
-func (r *replication) Mend(ctx context.Context) error {
+// Fix evicts foreign replicas first.
+func (r *replication) Fix(ctx context.Context) error {
 	return r.conns.withFacts(ctx, func(c *session, f replstate.Facts) (err error) {
-		if f.WaitProblems() != nil && r.replicas.expected().Partner == (dbstate.Peer{}) {
+		if f.WaitProblems() != nil && r.replicas.expected().Standby == (dbstate.Peer{}) {
 			err = r.pg.exclusively(ctx, func() error { r.sync.startRelease(); return nil })
 		}
 		if !f.Standby() {

@@ -115,11 +115,11 @@ func (s *seeder) try(ctx context.Context, b database.Backup, o lineage, found ba
 	defer s.pg.onTrial.Store(false)
 	var source string // other data are compared with the primary first: a stream would overwrite their WAL
 	if found.Checkpoint != "" {
-		tls, err := s.conns.findReceiverTLS(ctx, o.Password, b.Writer.Address, peertls.Usual(s.conns.accounts.TLS()))
+		tls, err := s.conns.findReceiverTLS(ctx, o.Password, b.Primary.Address, peertls.Usual(s.conns.accounts.TLS()))
 		if err != nil {
 			return err
 		}
-		source = conninfo(b.Writer, standbys.ReplicaPrefix+s.pg.data().Note().Life) + tls
+		source = conninfo(b.Primary, standbys.ReplicaPrefix+s.pg.data().Note().RunID) + tls
 	}
 	err := errors.Join(s.pg.autoconf().BlockArchive(false), s.pg.data().WritePassword(o.Password),
 		s.pg.autoconf().Configure(autoconf.Set("primary_slot_name", ""), autoconf.Set("synchronous_standby_names", ""), autoconf.Set("primary_conninfo", source)))

@@ -38,12 +38,12 @@ func TestRestore(t *testing.T) {
 	run(tool + "--no-online stanza-create")
 	b.open()
 	b.do("INSERT INTO public.orders VALUES (1, 'old')")
-	must(t, b.Close(b.ctx(), false))
+	must(t, b.Demote(b.ctx(), false))
 	run("cp -r " + b.pg.o.Data + " " + store + "/run/forked")
 	must(t, b.Start(b.ctx(), database.Replica))
 	a.open()
-	p := drivertest.Pair{T: t, Ctx: b.ctx, Writer: a.Server, To: b.Server, At: a.peer}
-	p.Beat()
+	p := drivertest.Pair{T: t, Ctx: b.ctx, Primary: a.Server, To: b.Server, At: a.peer}
+	p.Heartbeat()
 	run(tool + "--type=full backup")
 	a.do("INSERT INTO public.orders VALUES (2, 'new')", "ALTER SYSTEM SET wal_keep_size = 0", "SELECT pg_reload_conf()")
 	has := func(want string) {

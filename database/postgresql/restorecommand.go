@@ -98,7 +98,7 @@ func (ar *archive) paused(f replstate.Facts) []dbstate.Problem {
 	if f.Settings["restore_command"] != autoconf.NoArchive || !ar.pg.data().ReloadsRestoreCommand() || f.Standby() && f.Receiver["status"] != "streaming" {
 		return nil
 	}
-	return []dbstate.Problem{{Code: problem.BeingMended, Text: "solevip turned restore_command off while this standby rejoined, and turns it on again", Mendable: true}}
+	return []dbstate.Problem{{Code: problem.BeingFixed, Text: "solevip turned restore_command off while this standby rejoined, and turns it on again", Fixable: true}}
 }
 
 // restoreCommand returns the operator's restore_command, whether it is in force or not.

@@ -82,10 +82,10 @@ func (rw *rewinder) rewind(ctx context.Context, l logs, primary dbstate.Peer) er
 	defer rw.lifecycle.rewinds.Store(false)
 	command := rw.pg.programs.Command("pg_rewind", nil, append(options, "--target-pgdata="+rw.pg.o.Data, "--source-server="+via.Source())...)
 	if err := rw.dryRun(ctx, l, command, password); err != nil { // the data are as they were
-		return errors.Join(fmt.Errorf("%w: %w", errNotRewound, err), rw.restoreOwnFiles(), rw.process.Start(ctx, database.Writer))
+		return errors.Join(fmt.Errorf("%w: %w", errNotRewound, err), rw.restoreOwnFiles(), rw.process.Start(ctx, database.Primary))
 	}
 	if err := rw.saveOwnFiles(ctx); err != nil {
-		return errors.Join(err, rw.restoreOwnFiles(), rw.process.Start(ctx, database.Writer))
+		return errors.Join(err, rw.restoreOwnFiles(), rw.process.Start(ctx, database.Primary))
 	}
 	failpoint.Reach("postgresql.rewind.own-files-saved")
 	long, cancel := gauge.Guarded(context.WithoutCancel(ctx)) // an interrupted rewind corrupts the data
@@ -95,7 +95,7 @@ func (rw *rewinder) rewind(ctx context.Context, l logs, primary dbstate.Peer) er
 	}
 	failpoint.Reach("postgresql.rewind.rewound")
 	if c, err := rw.pg.programs.Control(long); err == nil && !c.Restoring { // it saw no difference, and changed nothing
-		return errors.Join(errNotRewound, rw.restoreOwnFiles(), rw.process.Start(ctx, database.Writer))
+		return errors.Join(errNotRewound, rw.restoreOwnFiles(), rw.process.Start(ctx, database.Primary))
 	}
 	// The primary archives its files itself. A second attempt from here would fail for good.
 	if err := errors.Join(rw.pg.data().Write(datadir.StandbyFile, ""), rw.pg.data().NewIncarnation(), backlog.Log{Data: rw.pg.o.Data}.MarkDone(rw.pg.readyFiles()...)); err != nil {
@@ -111,7 +111,7 @@ func (rw *rewinder) rewind(ctx context.Context, l logs, primary dbstate.Peer) er
 	if err != nil {
 		return err
 	}
-	source := conninfo(primary, standbys.ReplicaPrefix+rw.pg.data().Note().Life) + tls
+	source := conninfo(primary, standbys.ReplicaPrefix+rw.pg.data().Note().RunID) + tls
 	if err := errors.Join(rw.pg.data().WritePassword(password), rw.pg.autoconf().Configure(autoconf.Set("primary_conninfo", source), autoconf.Set("primary_slot_name", ""), autoconf.Set("synchronous_standby_names", ""))); err != nil {
 		return err
 	}
@@ -134,7 +134,7 @@ func (rw *rewinder) rewind(ctx context.Context, l logs, primary dbstate.Peer) er
 func (l logs) mayRewind(ctx context.Context) error {
 	swap := l.pg.exchange()
 	if swap.OnTrial { // the old data are still inside
-		return &database.Extra{Positions: l.own.End.String(), Detail: "the backup has left the primary's timeline"}
+		return &database.Errant{Positions: l.own.End.String(), Detail: "the backup has left the primary's timeline"}
 	}
 	rows, err := l.there.Rows(ctx, "SELECT oid, spcname, pg_tablespace_location(oid) AS dir FROM pg_tablespace WHERE spcname NOT IN ('pg_default', 'pg_global')")
 	swap.ShareLostAndFound()

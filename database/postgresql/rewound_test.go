@@ -51,7 +51,7 @@ func TestThePrimaryRemovesWALAfterTheComparison(t *testing.T) {
 	if saved, _ := filepath.Glob(a.pg.o.Data + "-extra-*/rows.txt"); len(saved) != 1 {
 		t.Errorf("it has saved %v", saved)
 	}
-	a.await("it asks for a rebuild", func() bool { return a.Look(a.ctx()).Rebuild.RewindInterrupted })
+	a.await("it asks for a rebuild", func() bool { return a.Check(a.ctx()).Rebuild.RewindInterrupted })
 	must(t, b.copyTo(a, 0))
 	must(t, a.Follow(a.ctx(), b.peer, true))
 }
@@ -78,7 +78,7 @@ func TestThePrimaryRemovesWALBeforeTheRewoundServerStreams(t *testing.T) {
 			})
 			release()
 			err := result()
-			rebuild := a.Look(a.ctx()).Rebuild.RewindInterrupted
+			rebuild := a.Check(a.ctx()).Rebuild.RewindInterrupted
 			if archived && err != nil || !archived && !errors.Is(err, errPurged) || rebuild == archived {
 				t.Errorf("it follows with %v, and asks for a rebuild: %v", err, rebuild)
 			}

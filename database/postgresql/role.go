@@ -37,16 +37,16 @@ func (r *role) asStandby(ctx context.Context) (replstate.Facts, error) {
 	if err != nil || f.Standby() {
 		return f, err
 	}
-	if err := r.Close(ctx, false); err != nil {
+	if err := r.Demote(ctx, false); err != nil {
 		return f, err
 	}
-	if err := r.process.Start(ctx, database.Writer); err != nil {
+	if err := r.process.Start(ctx, database.Primary); err != nil {
 		return f, err
 	}
 	return r.conns.facts(ctx)
 }
 
-func (r *role) Complete(ctx context.Context) (dbstate.State, error) {
+func (r *role) CatchUp(ctx context.Context) (dbstate.State, error) {
 	f, err := r.asStandby(ctx)
 	if err == nil && r.pg.data().Recovering() {
 		err = r.endRecovery(ctx)
@@ -75,7 +75,7 @@ func (r *role) Complete(ctx context.Context) (dbstate.State, error) {
 	if err := r.process.restartWithoutArchive(ctx); err != nil {
 		return dbstate.State{}, err
 	}
-	return r.Complete(ctx)
+	return r.CatchUp(ctx)
 }
 
 // stopReceiver removes a standby's source, also for its next start. It doesn't wait for the effect.

@@ -258,10 +258,10 @@ func (s *seeder) WriteNote(_ context.Context, text []byte) error {
 }
 
 // IsTail is false, because Follow removes a tail by a rewind.
-func (*seeder) IsTail(database.Extra, string) bool { return false }
+func (*seeder) IsTail(database.Errant, string) bool { return false }
 
 // Renew is never needed, because IsTail accepts no tail.
-func (*seeder) Renew(context.Context, io.Reader, database.Extra, string) error {
+func (*seeder) Renew(context.Context, io.Reader, database.Errant, string) error {
 	return errors.ErrUnsupported
 }
 

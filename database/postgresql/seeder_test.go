@@ -51,7 +51,7 @@ func TestCopy(t *testing.T) {
 	a.open()
 	b.open()
 	b.do("INSERT INTO public.orders VALUES (1000000, 'old')")
-	must(t, b.Close(b.ctx(), false))
+	must(t, b.Demote(b.ctx(), false))
 	must(t, b.Start(b.ctx(), database.Replica))
 	orders := a.shop(3)
 	orders.more(100)
@@ -73,14 +73,14 @@ func TestCopy(t *testing.T) {
 	if err := a.Replace(a.ctx(), strings.NewReader("")); err == nil || !strings.Contains(err.Error(), "is writable") {
 		t.Errorf("the data of a writer that misses a look are replaced: %v", err)
 	}
-	life := b.look().Life
+	runID := b.check().RunID
 	must(t, a.copyTo(b, 0))
-	if state := b.look(); !state.Up || state.Writable || state.Life == life {
+	if state := b.check(); !state.Up || state.Writable || state.RunID == runID {
 		t.Errorf("%+v", state)
 	}
 	orders.more(100)
 	must(t, b.Follow(b.ctx(), a.peer, true))
-	must(t, a.Pair(a.ctx(), b.peer))
+	must(t, a.EnableSync(a.ctx(), b.peer))
 	orders.more(100)
 	must(t, a.Kill(a.ctx()))
 	b.takeOver()
@@ -97,8 +97,8 @@ func TestCopy(t *testing.T) {
 
 	t.Log("a server starts with the old data that were kept")
 	kept, _ := filepath.Glob(b.pg.o.Data + "-extra-*")
-	if len(kept) != 1 || !strings.Contains(text(b.look()), kept[0]) {
-		t.Fatalf("kept: %v; the status says: %s", kept, text(b.look()))
+	if len(kept) != 1 || !strings.Contains(text(b.check()), kept[0]) {
+		t.Fatalf("kept: %v; the status says: %s", kept, text(b.check()))
 	}
 	must(t, b.Kill(b.ctx()))
 	must(t, errors.Join(os.RemoveAll(b.pg.o.Data), os.Rename(kept[0], b.pg.o.Data)))

@@ -43,8 +43,8 @@ type node struct {
 	upkeep *drivertest.Upkeep
 }
 
-// Look is a check as the keeper reports it. It starts the tasks that are due.
-func (n *node) Look(ctx context.Context) dbstate.State { return n.upkeep.Look(ctx, n.Server) }
+// Check is a check as the keeper reports it. It starts the tasks that are due.
+func (n *node) Check(ctx context.Context) dbstate.State { return n.upkeep.Check(ctx, n.Server) }
 
 // Stop ends the tasks first, as the keeper does.
 func (n *node) Stop() {
@@ -126,14 +126,14 @@ var template = sync.OnceValues(func() (string, error) {
 	defer s.Stop()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	if err := s.Start(ctx, database.Writer); err != nil {
+	if err := s.Start(ctx, database.Primary); err != nil {
 		log, _ := os.ReadFile(dir + "/log")
 		return "", fmt.Errorf("%w: %s", err, log)
 	}
-	if _, err := s.Complete(ctx); err != nil {
+	if _, err := s.CatchUp(ctx); err != nil {
 		return "", err
 	}
-	if err := s.Open(ctx, false); err != nil {
+	if err := s.Promote(ctx, false); err != nil {
 		return "", err
 	}
 	steps, err := s.Setup(ctx, database.Plan{Group: "shop", Data: true})
@@ -219,16 +219,16 @@ func must(t *testing.T, err error) {
 // open starts a server and opens it, as the keeper does.
 func (n *node) open() {
 	n.t.Helper()
-	must(n.t, n.Start(n.ctx(), database.Writer))
+	must(n.t, n.Start(n.ctx(), database.Primary))
 	n.takeOver()
 }
 
 // takeOver opens a standby with all that it has.
 func (n *node) takeOver() {
 	n.t.Helper()
-	_, err := n.Complete(n.ctx())
+	_, err := n.CatchUp(n.ctx())
 	must(n.t, err)
-	must(n.t, n.Open(n.ctx(), false))
+	must(n.t, n.Promote(n.ctx(), false))
 }
 
 // newServers are a writer and a standby that has connected as its partner.
@@ -246,7 +246,7 @@ func newServers(t *testing.T, more ...string) (a, b *node) {
 func newPair(t *testing.T, more ...string) (a, b *node) {
 	t.Helper()
 	a, b = newServers(t, more...)
-	must(t, a.Pair(a.ctx(), b.peer))
+	must(t, a.EnableSync(a.ctx(), b.peer))
 	return a, b
 }
 

@@ -39,9 +39,9 @@ func (in *installer) settingSteps(ctx context.Context, p database.Plan, f replst
 // restart plans the restart during a setup. A server that the daemon manages starts as a standby.
 func (in *installer) restart(ctx context.Context, p database.Plan, f replstate.Facts, names []string) setup.Restart {
 	r := setup.Restart{For: names, Stop: in.process.Shutdown, Runs: in.pg.runs, Start: in.startAsPrimary}
-	r.Look = func(ctx context.Context) dbstate.State {
+	r.Check = func(ctx context.Context) dbstate.State {
 		in.conns.endOwnSessions(ctx) // a command has no keeper that would do it
-		return in.probe.Look(ctx)
+		return in.probe.Check(ctx)
 	}
 	if p.Managed || f.Standby() {
 		r.Start = func(ctx context.Context) error { return in.process.Start(ctx, database.Replica) }
@@ -70,10 +70,10 @@ func (in *installer) startAsPrimary(ctx context.Context) error {
 	} else if !f.Standby() {
 		return in.conns.with((*session).resumeArchive)(ctx)
 	}
-	if _, err := in.role.Complete(ctx); err != nil {
+	if _, err := in.role.CatchUp(ctx); err != nil {
 		return err
 	}
-	return in.role.Open(ctx, false)
+	return in.role.Promote(ctx, false)
 }
 
 // PlanAdoption uses ALTER SYSTEM. Its changes last, because a rebuild and a rewind keep this

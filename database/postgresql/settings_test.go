@@ -35,7 +35,7 @@ func (n *node) restartClosed() {
 	must(n.t, n.Start(n.ctx(), database.Replica))
 }
 
-func TestTheWritersSettingsAreTakenOver(t *testing.T) {
+func TestThePrimarysSettingsAreTakenOver(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a", "max_connections = 120", "timezone = 'Asia/Tokyo'", "shared_preload_libraries = 'pg_stat_statements, auto_explain'")
@@ -110,16 +110,16 @@ func TestALimitIsLoweredByASwitchover(t *testing.T) {
 		t.Fatalf("the standby after its restart: %+v", got)
 	}
 	must(t, b.Follow(b.ctx(), a.peer, true))
-	must(t, a.Pair(a.ctx(), b.peer))
+	must(t, a.EnableSync(a.ctx(), b.peer))
 	a.do("INSERT INTO public.orders VALUES (1)")
-	must(t, a.Close(a.ctx(), true))
+	must(t, a.Demote(a.ctx(), true))
 	b.takeOver()
-	if got := b.setting("max_connections"); got.Value != "50" || got.Pending || !b.look().Writable {
+	if got := b.setting("max_connections"); got.Value != "50" || got.Pending || !b.check().Writable {
 		t.Fatalf("the new writer: %+v", got)
 	}
 	must(t, a.Start(a.ctx(), database.Replica))
 	must(t, a.Follow(a.ctx(), b.peer, true))
-	must(t, b.Pair(b.ctx(), a.peer))
+	must(t, b.EnableSync(b.ctx(), a.peer))
 	b.do("INSERT INTO public.orders VALUES (2)")
 	a.await("it has both rows", func() bool { return a.get("SELECT count(*) FROM public.orders") == "2" })
 	a.restartClosed()

@@ -37,34 +37,34 @@ func TestASlotKeepsTheLogUpToItsLimit(t *testing.T) {
 	a.do("ALTER SYSTEM SET max_slot_wal_keep_size = '12MB'", "SELECT pg_reload_conf()")
 	returnsAfter := func(files int) error {
 		must(t, b.Kill(b.ctx()))
-		must(t, a.Unpair(a.ctx()))
+		must(t, a.DisableSync(a.ctx()))
 		a.writeOn(files)
-		must(t, b.Start(b.ctx(), database.Writer)) // it connects to nobody by itself
+		must(t, b.Start(b.ctx(), database.Primary)) // it connects to nobody by itself
 		return b.Follow(b.ctx(), a.peer, true)
 	}
 	must(t, returnsAfter(5))
-	must(t, a.Pair(a.ctx(), b.peer))
+	must(t, a.EnableSync(a.ctx(), b.peer))
 	if err := returnsAfter(20); !errors.Is(err, errPurged) {
 		t.Fatalf("beyond the limit it follows with %v", err)
 	}
 	must(t, a.copyTo(b, 0))
 	must(t, b.Follow(b.ctx(), a.peer, true))
-	must(t, a.Pair(a.ctx(), b.peer))
-	if got, want := a.slots(), slots.NameFor(b.pg.data().Note().Life); got != want {
+	must(t, a.EnableSync(a.ctx(), b.peer))
+	if got, want := a.slots(), slots.NameFor(b.pg.data().Note().RunID); got != want {
 		t.Errorf("the writer has the slots %q, want %q", got, want)
 	}
 }
 
-func TestANewWriterKeepsTheLogForTheOldOne(t *testing.T) {
+func TestANewPrimaryKeepsTheLogForTheOldOne(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t)
-	must(t, a.Close(a.ctx(), false))
+	must(t, a.Demote(a.ctx(), false))
 	b.takeOver()
 	b.writeOn(5)
 	must(t, a.Start(a.ctx(), database.Replica))
 	must(t, a.Follow(a.ctx(), b.peer, true))
-	must(t, b.Pair(b.ctx(), a.peer))
-	if old, now := a.slots(), b.slots(); old != "" || now != slots.NameFor(a.pg.data().Note().Life) {
+	must(t, b.EnableSync(b.ctx(), a.peer))
+	if old, now := a.slots(), b.slots(); old != "" || now != slots.NameFor(a.pg.data().Note().RunID) {
 		t.Errorf("the standby has the slots %q, and the writer %q", old, now)
 	}
 }

@@ -42,7 +42,7 @@ func (n *node) keepsStandby() {
 	n.t.Helper()
 	s := n.sees("it answers", func(s dbstate.State) bool { return s.Up && s.Unsure == "" })
 	for _, p := range s.Problems {
-		if p.Code == problem.BeingMended && (p.Breaks || p.Warns) || p.Code == problem.CommitsDontWait || !s.Waits {
+		if p.Code == problem.BeingFixed && (p.Breaks || p.Warns) || p.Code == problem.CommitsDontWait || !s.Waits {
 			n.t.Fatalf("%+v in %+v", p, s)
 		}
 	}
@@ -102,7 +102,7 @@ func TestAFailoverLosesNoSubscribedRow(t *testing.T) {
 	b.do("ALTER SYSTEM SET primary_conninfo = ''", "SELECT pg_reload_conf()")
 	a.await("the standby is gone", func() bool { return a.get("SELECT count(*) FROM pg_stat_replication") == "0" })
 	a.await("the subscription is synchronous", func() bool {
-		a.Look(a.ctx())
+		a.Check(a.ctx())
 		return a.get("SELECT subsynccommit FROM pg_subscription") == "on"
 	})
 	publisher.do("INSERT INTO public.orders VALUES (11)", "INSERT INTO public.orders VALUES (12)")
@@ -123,32 +123,32 @@ func TestARoleWaivesOnlyItsOwnDurability(t *testing.T) {
 	a.restartDaemon(func() {}) // its new sessions get these settings
 	a.keepsStandby()
 	for _, who := range []string{"role app", "role " + a.pg.o.User, "database postgres"} {
-		if p := named(a.look(), who); p.Code != problem.DurabilityWaived || !p.Warns || p.Breaks || p.Mendable {
+		if p := named(a.check(), who); p.Code != problem.DurabilityWaived || !p.Warns || p.Breaks || p.Fixable {
 			t.Errorf("%s: %+v", who, p)
 		}
 	}
 	b.await("the standby has the settings", func() bool {
 		return b.get("SELECT count(*) FROM pg_db_role_setting") >= "3"
 	})
-	if p := named(b.look(), "role app"); p.Warns || p.Breaks {
+	if p := named(b.check(), "role app"); p.Warns || p.Breaks {
 		t.Errorf("the standby repeats the warning: %+v", p)
 	}
 
 	t.Log("ALTER ROLE ALL waives everybody's, so solevip undoes it")
-	if p := named(a.change("ALTER ROLE ALL SET synchronous_commit = off"), "all roles"); !p.Breaks || !p.Mendable {
+	if p := named(a.change("ALTER ROLE ALL SET synchronous_commit = off"), "all roles"); !p.Breaks || !p.Fixable {
 		t.Errorf("%+v", p)
 	}
-	must(t, a.Mend(a.ctx()))
+	must(t, a.Fix(a.ctx()))
 	a.keepsStandby()
-	if named(a.look(), "role app").Code != problem.DurabilityWaived {
+	if named(a.check(), "role app").Code != problem.DurabilityWaived {
 		t.Error("solevip has undone a role's own setting")
 	}
 
 	t.Log("the heartbeat still waits")
 	b.do("ALTER SYSTEM SET primary_conninfo = ''", "SELECT pg_reload_conf()")
-	a.await("the standby is gone", func() bool { return len(a.look().Answering) == 0 })
+	a.await("the standby is gone", func() bool { return len(a.check().Answering) == 0 })
 	brief, giveUp := context.WithCancel(a.ctx())
-	ended := a.beatInVain(brief, 1)
+	ended := a.heartbeatInVain(brief, 1)
 	giveUp()
 	<-ended
 }

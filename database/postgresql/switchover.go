@@ -107,7 +107,7 @@ type standbyWatch struct {
 	there *session
 }
 
-func (r *role) WatchPartner(ctx context.Context, standby dbstate.Peer) (database.PartnerWatch, error) {
+func (r *role) OpenStandbyWatch(ctx context.Context, standby dbstate.Peer) (database.StandbyWatch, error) {
 	c, err := r.conns.session(ctx)
 	if err != nil {
 		return nil, err

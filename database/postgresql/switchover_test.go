@@ -39,13 +39,13 @@ func (n *node) within() context.Context {
 	return ctx
 }
 
-// followsAsItIs starts a former writer, and fails if that needs a rewind to follow.
-func (n *node) followsAsItIs(writer *node) {
+// followsAsItIs starts a former primary, and fails if that needs a rewind to follow.
+func (n *node) followsAsItIs(primary *node) {
 	n.t.Helper()
-	life := n.pg.data().Note().Life
+	runID := n.pg.data().Note().RunID
 	must(n.t, n.Start(n.ctx(), database.Replica))
-	must(n.t, n.Follow(n.ctx(), writer.peer, true))
-	if n.pg.data().Note().Life != life {
+	must(n.t, n.Follow(n.ctx(), primary.peer, true))
+	if n.pg.data().Note().RunID != runID {
 		n.t.Error("the former writer was rewound")
 	}
 }
@@ -64,8 +64,8 @@ func (n *node) stalledReader(program string, args ...string) {
 	must(n.t, cmd.Process.Signal(syscall.SIGSTOP))
 }
 
-// TestAStopWaitsForNoStranger: its data are clean all the same, and the partner has their last record.
-func TestAStopWaitsForNoStranger(t *testing.T) {
+// TestAStopWaitsForNoOutsider: its data are clean all the same, and the standby has their last record.
+func TestAStopWaitsForNoOutsider(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t, "wal_level = logical", "archive_mode = on", "archive_command = 'trap \"\" QUIT; sleep 60'")
 	a.do("SELECT pg_create_logical_replication_slot('feed', 'test_decoding')")
@@ -77,7 +77,7 @@ func TestAStopWaitsForNoStranger(t *testing.T) {
 		t.Errorf("a move would wait for %v, %v", work, err)
 	}
 	stop := a.process.shutdown()
-	stop.Partner = append(stop.Partner, a.pg.kernel().Child(a.get("SELECT pid FROM pg_stat_replication WHERE sync_priority > 0")))
+	stop.Standby = append(stop.Standby, a.pg.kernel().Child(a.get("SELECT pid FROM pg_stat_replication WHERE sync_priority > 0")))
 	must(t, stop.Run(a.within()))
 	if c, err := a.pg.programs.Control(a.ctx()); err != nil || !c.Clean {
 		t.Errorf("the shutdown isn't clean: %+v, %v", c, err)
@@ -98,10 +98,10 @@ func TestAMoveWaitsForNoCheckpoint(t *testing.T) {
 	}
 	must(t, a.child("walwriter").Signal(syscall.SIGSTOP))
 	a.begin("SET synchronous_commit = off; INSERT INTO orders VALUES (1, 'hasty')")
-	must(t, a.Close(a.within(), true))
-	_, err := b.Complete(b.within())
+	must(t, a.Demote(a.within(), true))
+	_, err := b.CatchUp(b.within())
 	must(t, err)
-	must(t, b.Open(b.within(), false))
+	must(t, b.Promote(b.within(), false))
 	if b.get("SELECT count(*) FROM public.orders") != "1" {
 		t.Error("a planned move has lost a commit")
 	}
@@ -113,7 +113,7 @@ func TestAMoveWaitsForNoCheckpoint(t *testing.T) {
 func TestADrain(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t)
-	watch, err := a.WatchPartner(a.ctx(), b.peer)
+	watch, err := a.OpenStandbyWatch(a.ctx(), b.peer)
 	must(t, err)
 	defer watch.Close()
 	b.do("SELECT pg_wal_replay_pause()")
@@ -145,8 +145,8 @@ func TestADrain(t *testing.T) {
 	}
 
 	t.Log("a drain that nobody takes back is mended")
-	a.sees("it is seen", func(s dbstate.State) bool { return named(s, "default_transaction_read_only").Mendable })
-	must(t, a.Mend(a.ctx()))
+	a.sees("it is seen", func(s dbstate.State) bool { return named(s, "default_transaction_read_only").Fixable })
+	must(t, a.Fix(a.ctx()))
 	_, err = late.Exec(a.ctx(), "INSERT INTO orders VALUES (-3, 'late')").ReadAll()
 	must(t, err)
 
@@ -159,14 +159,14 @@ func TestADrain(t *testing.T) {
 	_, err = idle.Exec(a.ctx(), "COMMIT").ReadAll()
 	must(t, err)
 	must(t, <-drained)
-	again, err := a.WatchPartner(a.ctx(), b.peer)
+	again, err := a.OpenStandbyWatch(a.ctx(), b.peer)
 	must(t, err)
 	defer again.Close()
 	must(t, again.AwaitApplied(a.ctx()))
 	if b.get("SELECT who FROM public.orders WHERE id = -1") != "idle" {
 		t.Error("the partner hasn't applied the last commit")
 	}
-	must(t, a.Close(a.within(), true))
+	must(t, a.Demote(a.within(), true))
 }
 
 // TestATakeOverEndsWhatBlocksIt: a query, and a restore_command that hangs. The new timeline is none
@@ -183,9 +183,9 @@ func TestATakeOverEndsWhatBlocksIt(t *testing.T) {
 	a.do("TRUNCATE public.orders", "INSERT INTO public.orders VALUES (1, 'behind the lock')")
 	b.sees("it says what it waits for", func(s dbstate.State) bool { return strings.Contains(s.Unsure, "a query") })
 	must(t, a.Kill(a.ctx()))
-	_, err := b.Complete(b.within())
+	_, err := b.CatchUp(b.within())
 	must(t, err)
-	must(t, b.Open(b.within(), false))
+	must(t, b.Promote(b.within(), false))
 	if b.get("SELECT count(*) FROM public.orders") != "1" || b.get("current_setting('restore_command')") != hangs {
 		t.Error("the last commit is lost, or restore_command")
 	}
@@ -197,20 +197,20 @@ func TestATakeOverEndsWhatBlocksIt(t *testing.T) {
 	must(t, a.pg.autoconf().Configure(autoconf.Set("restore_command", "sleep 60")))
 	must(t, a.Start(a.ctx(), database.Replica))
 	must(t, a.Follow(a.within(), b.peer, true))
-	must(t, b.Pair(b.within(), a.peer))
+	must(t, b.EnableSync(b.within(), a.peer))
 	b.do("INSERT INTO public.orders VALUES (2, 'b')")
-	life := a.look().Life
+	runID := a.check().RunID
 	must(t, b.Kill(b.ctx()))
 	a.await("it runs the command", func() bool {
 		pid := a.get("SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup'")
 		children, _ := os.ReadFile("/proc/" + pid + "/task/" + pid + "/children")
 		return len(children) > 0
 	})
-	state, err := a.Complete(a.within())
+	state, err := a.CatchUp(a.within())
 	must(t, err)
-	must(t, a.Open(a.within(), false))
-	if state.Life != life || a.get("SELECT count(*) FROM public.orders") != "2" {
-		t.Errorf("its life was %s and is %s, or a commit is lost", life, state.Life)
+	must(t, a.Promote(a.within(), false))
+	if state.RunID != runID || a.get("SELECT count(*) FROM public.orders") != "2" {
+		t.Errorf("its life was %s and is %s, or a commit is lost", runID, state.RunID)
 	}
 }
 
@@ -237,7 +237,7 @@ func TestADelayIsKept(t *testing.T) {
 		t.Errorf("it follows with %v", err)
 	}
 	delayed("after a restart")
-	if b.get("SELECT count(*) FROM public.orders") != "0" || !named(b.look(), "recovery_min_apply_delay").Breaks {
+	if b.get("SELECT count(*) FROM public.orders") != "0" || !named(b.check(), "recovery_min_apply_delay").Breaks {
 		t.Error("it has applied the commit early, or may take over")
 	}
 	must(t, a.Kill(a.ctx()))
@@ -257,7 +257,7 @@ func TestACopyNeedsNoRestoreCommand(t *testing.T) {
 	a.do("INSERT INTO public.orders VALUES (1, 'a')")
 	must(t, a.copyTo(b, 0))
 	must(t, b.Follow(b.within(), a.peer, true))
-	must(t, a.Pair(a.within(), b.peer))
+	must(t, a.EnableSync(a.within(), b.peer))
 	if b.get("current_setting('restore_command')") != "sleep 120" {
 		t.Error("its restore_command is lost")
 	}
@@ -276,7 +276,7 @@ func TestASetupsRestartNeedsNoRestoreCommand(t *testing.T) {
 			must(t, a.pg.data().Write(datadir.StandbyFile, ""))
 		}
 		must(t, a.installer.startAsPrimary(a.within()))
-		if !a.look().Writable || a.get("current_setting('restore_command')") != "sleep 120" {
+		if !a.check().Writable || a.get("current_setting('restore_command')") != "sleep 120" {
 			t.Errorf("started as a standby: %v; it is closed, or its restore_command is lost", standby)
 		}
 	}

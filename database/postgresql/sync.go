@@ -107,9 +107,9 @@ func (c *session) inForce(ctx context.Context, giveUp time.Time) error {
 	})
 }
 
-// Pair commits a test write, and asks the standby whether it has received it, and with it all
+// EnableSync commits a test write, and asks the standby whether it has received it, and with it all
 // earlier commits. The sync_state that the primary shows proves nothing.
-func (r *replication) Pair(ctx context.Context, standby dbstate.Peer) error {
+func (r *replication) EnableSync(ctx context.Context, standby dbstate.Peer) error {
 	r.recordFork()
 	c, err := r.conns.session(ctx)
 	if err != nil {
@@ -181,7 +181,7 @@ func (r *replication) nameStandby(ctx context.Context, c *session, who, before s
 		return errNamesChanged
 	}
 	if n := r.pg.data().Note(); n.With != "" && n.With != standbys.IncarnationOf(who) {
-		if err := r.pg.data().WriteNote(n.Unpaired()); err != nil {
+		if err := r.pg.data().WriteNote(n.WithoutStandby()); err != nil {
 			return err
 		}
 	}
@@ -231,7 +231,7 @@ func (c *session) nameOf(ctx context.Context, there *session, standby dbstate.Pe
 		if err != nil {
 			return true, err
 		}
-		if who = r.Name; !strings.HasPrefix(who, standbys.PartnerPrefix) {
+		if who = r.Name; !strings.HasPrefix(who, standbys.StandbyPrefix) {
 			return false, fmt.Errorf("%s is not streaming, or isn't connected as the synchronous standby", standby.Node)
 		}
 		return standbys.HasFlushed(ctx, c, who, 0)
@@ -255,15 +255,15 @@ func (c *session) awaitNear(ctx context.Context, who string) error {
 	})
 }
 
-// Unpair writes the note first, because afterwards a commit may succeed that no standby has.
-func (r *replication) Unpair(ctx context.Context) error {
+// DisableSync writes the note first, because afterwards a commit may succeed that no standby has.
+func (r *replication) DisableSync(ctx context.Context) error {
 	c, err := r.conns.session(ctx)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
 	return r.pg.exclusively(ctx, func() error {
-		if err := r.pg.data().WriteNote(r.pg.data().Note().Unpaired()); err != nil {
+		if err := r.pg.data().WriteNote(r.pg.data().Note().WithoutStandby()); err != nil {
 			return err
 		}
 		failpoint.Reach("postgresql.disable-sync.noted")

@@ -29,7 +29,7 @@ func TestAConnectedStandbyOnALostTimeline(t *testing.T) {
 				link.SetLink(contract.LinkCut)
 				a.do("INSERT INTO public.orders VALUES (1)")
 			}
-			must(t, a.Close(a.ctx(), true))
+			must(t, a.Demote(a.ctx(), true))
 			lost.takeOver()
 			lost.do("INSERT INTO public.orders VALUES (2)")
 			must(t, third.Follow(third.ctx(), lost.peer, false))
@@ -53,7 +53,7 @@ func TestAConnectedStandbyOnALostTimeline(t *testing.T) {
 
 			for range 2 {
 				err := third.Follow(third.ctx(), kept.peer, false)
-				if _, errant := errors.AsType[*database.Extra](err); !errant {
+				if _, errant := errors.AsType[*database.Errant](err); !errant {
 					t.Fatalf("Follow returns %v", err)
 				}
 			}

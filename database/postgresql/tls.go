@@ -76,7 +76,7 @@ func (e *encryption) problems(ctx context.Context, f replstate.Facts) (out []dbs
 			p.Text, p.Warns = "ssl is off, and solevip can't turn it on: "+failure.err.Error(), true
 			p.Remedy = "see the PostgreSQL log; correct that, or set ssl = on yourself"
 		}
-		p.Mendable = !e.waitsAfterFailure()
+		p.Fixable = !e.waitsAfterFailure()
 		out = append(out, p)
 	}
 	p := dbstate.Problem{Code: problem.ReplicationUnprotected, Warns: true}
@@ -87,7 +87,7 @@ func (e *encryption) problems(ctx context.Context, f replstate.Facts) (out []dbs
 		p.Text = "the standby doesn't verify the primary: " + way.err.Error()
 	case !way.Matches(f.Source):
 		p = dbstate.Problem{
-			Code: problem.BeingMended, Mendable: true,
+			Code: problem.BeingFixed, Fixable: true,
 			Text: "the standby connects with outdated TLS parameters; solevip reconnects it",
 		}
 	case way.Method == peertls.Plain:

@@ -107,7 +107,7 @@ func (n *node) receivesWith(parameters ...string) {
 
 // tlsWarning returns the text of the warning about unprotected replication, or "".
 func (n *node) tlsWarning() string {
-	for _, p := range n.Look(n.ctx()).Problems {
+	for _, p := range n.Check(n.ctx()).Problems {
 		if p.Code == problem.ReplicationUnprotected && p.Warns {
 			return p.Text
 		}
@@ -119,8 +119,8 @@ func (n *node) tlsWarning() string {
 func (n *node) fixUntil(what string, done func() bool) {
 	n.t.Helper()
 	n.await(what, func() bool {
-		if slices.ContainsFunc(n.Look(n.ctx()).Problems, func(p dbstate.Problem) bool { return p.Mendable }) {
-			_ = n.Mend(n.ctx()) // a failure shows as a problem
+		if slices.ContainsFunc(n.Check(n.ctx()).Problems, func(p dbstate.Problem) bool { return p.Fixable }) {
+			_ = n.Fix(n.ctx()) // a failure shows as a problem
 		}
 		return done()
 	})
@@ -174,7 +174,7 @@ func TestThePrimaryIsVerifiedWithAnyCertificate(t *testing.T) {
 				return b.Follow(ctx, a.peer, true) == nil
 			})
 			b.receivesWith(row.want)
-			if must(t, a.Mend(a.ctx())); a.file("server.crt") != before || b.tlsWarning() != "" {
+			if must(t, a.Fix(a.ctx())); a.file("server.crt") != before || b.tlsWarning() != "" {
 				t.Errorf("the certificate has changed, or the standby warns: %q", b.tlsWarning())
 			}
 		})
@@ -191,7 +191,7 @@ func TestAPairWithoutTLSBecomesVerifiedUnderLoad(t *testing.T) {
 	tier.Lab(t)
 	a, b := newMembers(t, withoutTLS)
 	must(t, b.Follow(b.ctx(), a.peer, true))
-	must(t, a.Pair(a.ctx(), b.peer))
+	must(t, a.EnableSync(a.ctx(), b.peer))
 	started, shop := a.get("pg_postmaster_start_time()"), a.shop(2)
 	shop.more(20)
 	b.await("the standby warns", func() bool { return strings.Contains(b.tlsWarning(), "not encrypted") })
@@ -226,7 +226,7 @@ func TestTurningTLSOnChangesNobodysAccess(t *testing.T) {
 		})
 	}
 	before := admitted("prefer")
-	must(t, n.Mend(n.ctx()))
+	must(t, n.Fix(n.ctx()))
 	for _, mode := range []string{"disable", "require"} {
 		if now := admitted(mode); !slices.Equal(now, before) || len(now) != 2 {
 			t.Errorf("with sslmode=%s the server admits %v, and before it admitted %v", mode, now, before)
@@ -254,7 +254,7 @@ func TestTurningTLSOnLeavesTheOperatorsFilesAlone(t *testing.T) {
 			must(t, os.Chmod(n.pg.data().Path("server.key"), row.keyMode))
 			before := n.file("server.crt") + n.file("server.key")
 			n.open()
-			must(t, n.Mend(n.ctx()))
+			must(t, n.Fix(n.ctx()))
 			f, err := n.Logins(n.ctx())
 			must(t, err)
 			loaded := f.Chain != nil && bytes.Equal(f.Chain[0], f.Cert.Certificates[0])
@@ -285,7 +285,7 @@ func TestAnExplicitModeLeavesSSLOff(t *testing.T) {
 	for _, n := range []*node{a, b} {
 		n.restartDriver(&accounts.Options{TLS: accounts.TLS{Mode: accounts.Prefer}})
 	}
-	must(t, a.Mend(a.ctx()))
+	must(t, a.Fix(a.ctx()))
 	must(t, b.Follow(b.ctx(), a.peer, true))
 	if b.receivesWith("sslmode=prefer"); a.get("current_setting('ssl')") != "off" || b.tlsWarning() != "" {
 		t.Errorf("ssl is on, or the standby warns: %q", b.tlsWarning())

@@ -9,8 +9,8 @@ import (
 
 // lacks returns the names of a primary's slots whose consumers this standby could not serve.
 func (n *node) lacks(primary *node) (names []string) {
-	own := n.look().Slots
-	for _, slot := range primary.look().Slots.List {
+	own := n.check().Slots
+	for _, slot := range primary.check().Slots.List {
 		if !own.Serves(slot) {
 			names = append(names, slot.Name)
 		}

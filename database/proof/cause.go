@@ -31,7 +31,7 @@ type cause = problem.Found
 func routineCause(p problem.Problem) cause { return cause{Problem: p, Excuse: problem.Routine} }
 
 // PairingTime covers a replica's start, its first contact with the primary, and becoming the standby.
-var PairingTime = problem.NoPartner.Row().Grace.Routine
+var PairingTime = problem.NoStandby.Row().Grace.Routine
 
 func (c Case) group() arbiter.Group { return c.Record.Groups[c.Group] }
 
@@ -49,7 +49,7 @@ func (c Case) isPoweredOff(node string) bool {
 // everyCandidate reports whether a condition holds for all members that could be the standby.
 func (c Case) everyCandidate(holds func(Side) bool) bool {
 	return len(c.Members) > 1 && !slices.ContainsFunc(c.Members, func(node string) bool {
-		return node != c.group().Data.Writer && !slices.Contains(c.Async, node) && !holds(c.Side(node))
+		return node != c.group().Data.Primary && !slices.Contains(c.Async, node) && !holds(c.Side(node))
 	})
 }
 
@@ -57,7 +57,7 @@ func (c Case) everyCandidate(holds func(Side) bool) bool {
 // up.
 func (c Case) holderHasAddresses() bool {
 	in := c.group()
-	inPart := c.Services && in.Suspect.IsZero() && c.Side(in.Holder.Node).Open
+	inPart := c.Services && in.Suspect.IsZero() && c.Side(in.Holder.Node).Writable
 	return (c.Record.Up(c.Group) || inPart) && !c.isGone(in.Holder.Node)
 }
 
@@ -67,7 +67,7 @@ func (c Case) isPromoting() bool {
 	in := c.group()
 	holder := c.Side(in.Holder.Node)
 	claimed := !in.Holder.IsZero() && in.Suspect.IsZero() && !c.isGone(holder.Node) && !c.holderHasAddresses()
-	return claimed && holder.Reports && !holder.Open && !c.hasCommittedHeartbeat(holder)
+	return claimed && holder.Reports && !holder.Writable && !c.hasCommittedHeartbeat(holder)
 }
 
 // daemonIsStarting reports whether a node's daemon has not checked its server yet.
@@ -79,8 +79,8 @@ func (c Case) daemonIsStarting(s Side) bool {
 // The first match wins, so a cause comes before its effects.
 func (c Case) whyNoWrites() cause {
 	in := c.group()
-	holder, primary := c.Side(in.Holder.Node), c.Side(in.Data.Writer)
-	managed := in.Data.Writer != "" && !in.Data.IsDetached()
+	holder, primary := c.Side(in.Holder.Node), c.Side(in.Data.Primary)
+	managed := in.Data.Primary != "" && !in.Data.IsDetached()
 	switch {
 	case c.Unread:
 		return cause{Problem: problem.Problem{Code: problem.DatabaseUnreported, What: "the ledger has not been read since the daemon started"}}
@@ -92,7 +92,7 @@ func (c Case) whyNoWrites() cause {
 		return cause{Problem: c.unreported(holder)}
 	case c.daemonIsStarting(holder):
 		return cause{Problem: c.unreported(holder)}
-	case in.Data.Writer == "" && !holder.Open:
+	case in.Data.Primary == "" && !holder.Writable:
 		return cause{Problem: c.Unnamed()}
 	case !holder.Reports:
 		return routineCause(c.serverDown(holder))
@@ -110,9 +110,9 @@ func (c Case) whyNoWrites() cause {
 		return cause{Problem: c.whyUnusable(holder)}
 	case holder.LockedOut:
 		return cause{Problem: holder.lockedOut()}
-	case !holder.Open:
+	case !holder.Writable:
 		return routineCause(c.problemOnNode(problem.ServerClosed, holder.Node, c.withLastError(holder, "%s's database server is read-only, although that node has the VIP")))
-	case !managed || holder.Beating && in.Writes():
+	case !managed || holder.HasHeartbeat && in.Writes():
 		return cause{}
 	case holder.Waits && (!holder.Answered || holder.Unanswered) && holder.HindranceCode != problem.WritesHang:
 		return cause{Problem: c.whyCommitsWait(holder), Excuse: problem.Routine, Symptom: problem.CommitsWait}
@@ -124,7 +124,7 @@ func (c Case) whyNoWrites() cause {
 // clients do. A disk that is nearly full, or a backup's lock, is only a warning then.
 func (s Side) isCommitting() bool {
 	heldUp := s.HindranceCode == problem.WritesHeldUp && !(s.Waits && (!s.Answered || s.Unanswered))
-	return s.Reports && !s.Stopped && !s.Ails() && (s.Beating || s.Committing || heldUp)
+	return s.Reports && !s.Stopped && !s.Ails() && (s.HasHeartbeat || s.Committing || heldUp)
 }
 
 // hangProblem is the problem of a writable primary that commits no heartbeat, and waits for no
@@ -155,10 +155,10 @@ func (c Case) awaitsFirstHeartbeat() bool {
 // the way, it is only [problem.DatabaseSettling], because package claim has a better reason.
 func (c Case) whyNoServerIsWritable() cause {
 	in := c.group()
-	next := c.Side(in.Data.Writer)
-	standby := c.Side(in.Data.Partner)
+	next := c.Side(in.Data.Primary)
+	standby := c.Side(in.Data.Standby)
 	standbyIsAlive := standby.Node != "" && !c.isGone(standby.Node)
-	if standbyIsAlive && c.Record.MayWrite(c.Group, standby.Node, standby.Life) == nil {
+	if standbyIsAlive && c.Record.MayWrite(c.Group, standby.Node, standby.RunID) == nil {
 		next = standby
 	}
 	switch {
@@ -175,7 +175,7 @@ func (c Case) whyNoServerIsWritable() cause {
 // whyCommitsWait returns the problem of a primary whose commits are not acknowledged.
 func (c Case) whyCommitsWait(primary Side) problem.Problem {
 	if _, cutOff := c.Newer[primary.Node]; cutOff { // the partner's report is old
-		standby := c.group().Data.Partner
+		standby := c.group().Data.Standby
 		what := fmt.Sprintf("commits on %s wait for %s, which is not responding; %[1]s can't switch to asynchronous commits without a quorum", primary.Node, cmp.Or(standby, "a replica"))
 		return c.problemOnNode(problem.CommitsWait, cmp.Or(standby, primary.Node), what)
 	}
@@ -185,11 +185,11 @@ func (c Case) whyCommitsWait(primary Side) problem.Problem {
 	_, why := c.findSuccessor()
 	p := why.Problem
 	if p.IsZero() || p.Code == problem.CommitsWait {
-		standby := c.group().Data.Partner
+		standby := c.group().Data.Standby
 		return c.problemOnNode(problem.CommitsWait, standby, fmt.Sprintf("commits on %s wait for %s, which is not responding", primary.Node, standby))
 	}
 	what := fmt.Sprintf("commits on %s wait for a synchronous standby, and none is available", primary.Node)
-	if p.Node != primary.Node || p.Code != problem.NoPartner && p.Code != problem.DatabaseUnreported { // those explain nothing
+	if p.Node != primary.Node || p.Code != problem.NoStandby && p.Code != problem.DatabaseUnreported { // those explain nothing
 		what += ": " + p.What
 	}
 	p.What = what
@@ -201,32 +201,32 @@ func (c Case) whyCommitsWait(primary Side) problem.Problem {
 func (c Case) findSuccessor() (node string, why cause) {
 	data := c.group().Data
 	switch {
-	case data.Writer == "":
+	case data.Primary == "":
 		return "", cause{Problem: c.Unnamed()}
 	case data.IsDetached():
 		return "", cause{Problem: problem.Problem{
 			Code: problem.Detached, What: "the database is detached",
-			Remedy: "to protect it again, on the primary", Command: problem.Solevip("db", "init", c.Name), RunOn: data.Writer,
+			Remedy: "to protect it again, on the primary", Command: problem.Solevip("db", "init", c.Name), RunOn: data.Primary,
 		}}
-	case data.Partner == "":
+	case data.Standby == "":
 		return "", c.whyNoStandby()
 	}
-	standby := c.Side(data.Partner)
+	standby := c.Side(data.Standby)
 	if why := c.whyCannotBeStandby(standby); !why.IsZero() {
 		return "", why
 	}
 	switch verdict := c.Verdict(standby.Node); {
-	case verdict.Level == Proved && c.group().Writes() && c.Side(data.Writer).Open:
+	case verdict.Level == Proved && c.group().Writes() && c.Side(data.Primary).Writable:
 		return standby.Node, cause{}
 	case verdict.Level == Proved: // by the ledger's word alone
-		return "", routineCause(c.problemOnNode(problem.ServerClosed, data.Writer, data.Writer+"'s database server is read-only"))
+		return "", routineCause(c.problemOnNode(problem.ServerClosed, data.Primary, data.Primary+"'s database server is read-only"))
 	case verdict.Code == problem.FencePathBroken:
-		return standby.Node, cause{Problem: problem.NewCannotFence(standby.Node, data.Writer, "")}
+		return standby.Node, cause{Problem: problem.NewCannotFence(standby.Node, data.Primary, "")}
 	case verdict.Level == Complete && verdict == standby.judgeRehearsal():
 		return standby.Node, cause{Problem: standby.rehearsalProblem()}
 	case verdict.Level == Complete:
 		return standby.Node, cause{Problem: problem.Problem{Code: verdict.Code, Node: verdict.Node, What: verdict.Why}}
-	case verdict.Code == problem.NoPartner: // the ledger refuses its partner only for another life
+	case verdict.Code == problem.NoStandby: // the ledger refuses its partner only for another life
 		return "", routineCause(c.problemOnNode(problem.ServerRestarted, standby.Node, standby.Node+"'s database server has restarted"))
 	default:
 		return "", c.explainReason(verdict.Reason)
@@ -236,7 +236,7 @@ func (c Case) findSuccessor() (node string, why cause) {
 // whyNoStandby says why the primary has no standby. Of several members, it gives the cause of the
 // one that is closest to becoming the standby.
 func (c Case) whyNoStandby() (best cause) {
-	primary := c.Side(c.group().Data.Writer)
+	primary := c.Side(c.group().Data.Primary)
 	for _, name := range c.Members {
 		if name == primary.Node || slices.Contains(c.Async, name) {
 			continue
@@ -246,7 +246,7 @@ func (c Case) whyNoStandby() (best cause) {
 		}
 	}
 	return cmp.Or(best, cause{Problem: problem.Problem{
-		Code: problem.NoPartner, Node: primary.Node, What: primary.Node + " is the only member", Remedy: "add a second member to the group",
+		Code: problem.NoStandby, Node: primary.Node, What: primary.Node + " is the only member", Remedy: "add a second member to the group",
 	}})
 }
 
@@ -255,10 +255,10 @@ func (c Case) whyNotStandby(primary, replica Side) cause {
 	if why := c.whyCannotBeStandby(replica); !why.IsZero() {
 		return why
 	}
-	if why := (Pair{Writer: primary, Partner: replica}).whyNotStandby(); why.isSet() {
+	if why := (Pair{Primary: primary, Standby: replica}).whyNotStandby(); why.isSet() {
 		return c.explainReason(why)
 	}
-	return routineCause(c.problemOnNode(problem.NoPartner, primary.Node, c.withLastError(primary, "%s has no synchronous standby yet")))
+	return routineCause(c.problemOnNode(problem.NoStandby, primary.Node, c.withLastError(primary, "%s has no synchronous standby yet")))
 }
 
 // whyCannotBeStandby says why a replica can't be the standby, whatever the primary does, or is
@@ -278,13 +278,13 @@ func (c Case) whyCannotBeStandby(s Side) cause {
 		return cause{Problem: c.NeedsCopy(s.Node, s.Node+" is not set up as a replica yet")}
 	case data.IsOrdinary(s.Node):
 		return cause{Problem: c.NeedsCopy(s.Node, s.Node+"'s database server is detached")}
-	case s.OnlyCopy && (s.Extra || !s.Trusted || s.DeadEnd != ""):
+	case s.OnlyCopy && (s.Errant || !s.Trusted || s.DeadEnd != ""):
 		return cause{Problem: c.problemOnNode(problem.OnlyCopy, s.Node, s.Node+" has data that the primary lacks, and may be the only complete copy")}
-	case s.DeadEnd != "" && (!s.Extra || s.ClaimsRebuild):
+	case s.DeadEnd != "" && (!s.Errant || s.ClaimsRebuild):
 		return cause{Problem: c.needsRebuild(s)}
-	case s.Extra:
-		return cause{Problem: c.HasExtra(s.Node)}
-	case report.Life == "" && c.daemonIsStarting(s):
+	case s.Errant:
+		return cause{Problem: c.HasErrant(s.Node)}
+	case report.RunID == "" && c.daemonIsStarting(s):
 		return routineCause(c.unreported(s))
 	case !s.Answers(report):
 		return routineCause(c.serverDown(s))
@@ -299,7 +299,7 @@ func (s Side) Answers(report arbiter.Served) bool {
 	if s.Reports {
 		return s.Up
 	}
-	return report.Life != ""
+	return report.RunID != ""
 }
 
 // whyUnusable says what keeps a server from serving in any role, or is zero.

@@ -17,13 +17,13 @@ import (
 type Facts struct {
 	// Serial is that of the ledger's database record when the server was looked at. Facts from before
 	// a pairing say nothing of it.
-	Serial uint64 `json:"serial,omitempty"`
-	Up     bool   `json:"up,omitempty"`
-	Open   bool   `json:"open,omitempty"`
-	Breaks string `json:"breaks,omitempty"` // the first problem that breaks the promise
-	Gap    bool   `json:"gap,omitempty"`    // writes are left out of its log, or of its data
-	Unsure string `json:"unsure,omitempty"` // what could not be read, or isn't confirmed yet
-	Lacks  string `json:"lacks,omitempty"`  // why it was not opened: its data are not the ones that count
+	Serial   uint64 `json:"serial,omitempty"`
+	Up       bool   `json:"up,omitempty"`
+	Writable bool   `json:"open,omitempty"`
+	Breaks   string `json:"breaks,omitempty"` // the first problem that breaks the promise
+	Gap      bool   `json:"gap,omitempty"`    // writes are left out of its log, or of its data
+	Unsure   string `json:"unsure,omitempty"` // what could not be read, or isn't confirmed yet
+	Lacks    string `json:"lacks,omitempty"`  // why it was not opened: its data are not the ones that count
 
 	KnowsNominees bool `json:"knows_nominees,omitempty"` // always true; release 0.5.0 reads it
 
@@ -42,7 +42,7 @@ type Facts struct {
 	NotFound   string       `json:"not_found,omitempty"`  // why the server can't be used, or may not be the group's
 	Stopped    bool         `json:"stopped,omitempty"`    // by an operator
 	Start      string       `json:"start,omitempty"`      // the command that ends that stop
-	Extra      bool         `json:"extra,omitempty"`      // it has transactions that the writer lacks
+	Errant     bool         `json:"extra,omitempty"`      // it has transactions that the primary lacks
 	OnlyCopy   bool         `json:"only_copy,omitempty"`  // some of its data are neither on the primary nor in a log
 	NotSetUp   bool         `json:"not_set_up,omitempty"` // db init has not run on its node
 
@@ -57,14 +57,14 @@ type Facts struct {
 	Applied uint64 `json:"applied,omitempty"`
 
 	// The writer's facts.
-	Position   string `json:"position,omitempty"`   // of the heartbeat Applied, in its log
-	Waits      bool   `json:"waits,omitempty"`      // commits wait exactly as solevip set it
-	Answered   bool   `json:"answered,omitempty"`   // the partner is connected, and acknowledges
-	Stranger   string `json:"stranger,omitempty"`   // the address of another replica that acknowledges
-	Beating    bool   `json:"beating,omitempty"`    // a heartbeat was committed within [Fresh]
-	Unanswered bool   `json:"unanswered,omitempty"` // a commit waited in vain, and no heartbeat ended since
-	Committing bool   `json:"committing,omitempty"` // clients' commits end, although the heartbeat is late
-	Sending    bool   `json:"sending,omitempty"`    // the partner is receiving a backlog
+	Position       string `json:"position,omitempty"`   // of the heartbeat Applied, in its log
+	Waits          bool   `json:"waits,omitempty"`      // commits wait exactly as solevip set it
+	Answered       bool   `json:"answered,omitempty"`   // the partner is connected, and acknowledges
+	ForeignReplica string `json:"stranger,omitempty"`   // the address of another replica that acknowledges
+	HasHeartbeat   bool   `json:"beating,omitempty"`    // a heartbeat was committed within [Fresh]
+	Unanswered     bool   `json:"unanswered,omitempty"` // a commit waited in vain, and no heartbeat ended since
+	Committing     bool   `json:"committing,omitempty"` // clients' commits end, although the heartbeat is late
+	Sending        bool   `json:"sending,omitempty"`    // the partner is receiving a backlog
 
 	// Spare is a member that could replace the standby now. Nominee is the one that is asked to.
 	Spare   string `json:"spare,omitempty"`
@@ -164,7 +164,7 @@ func (f Facts) Gist() string {
 }
 
 // Diverged reports whether the server has errant transactions, even if it keeps replicating.
-func (f Facts) Diverged() bool { return f.Extra || f.BreaksCode == problem.ExtraTransactions }
+func (f Facts) Diverged() bool { return f.Errant || f.BreaksCode == problem.ErrantTransactions }
 
 // Leaves reports whether an orderly stop of the server has begun, or is about to.
 func (f Facts) Leaves() bool { return f.Stopped || f.Leaving }

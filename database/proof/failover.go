@@ -25,7 +25,7 @@ func judgeFailover(p Pair) Verdict {
 		return strict
 	}
 	var warning Reason
-	switch w, r := p.Writer, p.Partner; {
+	switch w, r := p.Primary, p.Standby; {
 	case r.CatchesUp(w.Applied):
 		p, warning = p.withReplayResumed()
 	case r.ReplayBlocked != "":
@@ -51,7 +51,7 @@ func (s Side) CatchesUp(heartbeat uint64) bool {
 
 // withReplayResumed returns the pair as it is once the standby has replayed all that it received.
 func (p Pair) withReplayResumed() (Pair, Reason) {
-	r := &p.Partner
+	r := &p.Standby
 	r.Unsure, r.Applying, r.Advancing, r.Applied = "", true, true, max(r.Applied, r.Received)
 	return p, newReason(problem.Behind, r.Node, "%s: %s; failover still works, but a switchover is refused", r.Node, r.ReplayBlocked)
 }
@@ -61,18 +61,18 @@ func (p Pair) withReplayResumed() (Pair, Reason) {
 // The primary warns of that wait itself. A heartbeat may also wait behind a large write that the
 // standby is receiving. That write is not acknowledged yet, so a failover doesn't need it.
 func (p Pair) withHeartbeatExcused() Pair {
-	w, r := &p.Writer, &p.Partner
-	behindClient := !w.Beating && r.Applied >= w.Applied && r.SmallBacklog && (!w.Committing || r.Fed)
+	w, r := &p.Primary, &p.Standby
+	behindClient := !w.HasHeartbeat && r.Applied >= w.Applied && r.SmallBacklog && (!w.Committing || r.Fed)
 	behindWrite := w.Sending && (r.Advancing || r.Applied+1 >= w.Applied)
 	if w.isCommitting() && w.Applied > 0 && (behindClient || behindWrite) {
-		w.Beating, r.Advancing = true, true
+		w.HasHeartbeat, r.Advancing = true, true
 	}
 	return p
 }
 
 // Warning is what an operator should know about a standby that can take over, or zero.
 func (c Case) Warning() problem.Problem {
-	standby := c.group().Data.Partner
+	standby := c.group().Data.Standby
 	if standby == "" {
 		return problem.Problem{}
 	}

@@ -8,13 +8,13 @@ import (
 )
 
 func blockReplay(p *Pair) {
-	r := &p.Partner
+	r := &p.Standby
 	r.ReplayBlocked, r.Unsure, r.Advancing, r.Applied = "a query", "a query", false, 80
 }
 
 func blockHeartbeat(p *Pair) {
-	p.Writer.Beating, p.Writer.HindranceCode, p.Writer.Hindrance = false, problem.WritesHeldUp, "a lock"
-	p.Partner.Applied, p.Partner.Advancing, p.Partner.SmallBacklog = 100, false, true
+	p.Primary.HasHeartbeat, p.Primary.HindranceCode, p.Primary.Hindrance = false, problem.WritesHeldUp, "a lock"
+	p.Standby.Applied, p.Standby.Advancing, p.Standby.SmallBacklog = 100, false, true
 }
 
 func TestWhatPreventsAFailover(t *testing.T) {
@@ -23,24 +23,24 @@ func TestWhatPreventsAFailover(t *testing.T) {
 		cause, warning problem.Code
 	}{
 		"a query blocks replay":        {blockReplay, func(*Pair) {}, "", problem.Behind},
-		"replay is paused":             {blockReplay, func(p *Pair) { p.Partner.Applying, p.Partner.Unsure = false, "" }, "", problem.Behind},
-		"an old, small backlog":        {blockReplay, func(p *Pair) { p.Partner.Applied, p.Partner.SmallBacklog = 1, true }, "", problem.Behind},
-		"an old, large backlog":        {blockReplay, func(p *Pair) { p.Partner.Applied = 69 }, problem.Behind, ""},
-		"blocked, and missing commits": {blockReplay, func(p *Pair) { p.Partner.Received = 80 }, problem.NotReceiving, ""},
-		"blocked, and unable to fence": {blockReplay, func(p *Pair) { p.Partner.Obstacle = "no device" }, problem.FencePathBroken, ""},
-		"blocked, and broken":          {blockReplay, func(p *Pair) { p.Partner.Breaks = "an error" }, problem.UnsafeSetting, ""},
-		"stalled for no known cause":   {blockReplay, func(p *Pair) { p.Partner.ReplayBlocked, p.Partner.Unsure, p.Partner.SmallBacklog = "", "", true }, problem.Behind, ""},
+		"replay is paused":             {blockReplay, func(p *Pair) { p.Standby.Applying, p.Standby.Unsure = false, "" }, "", problem.Behind},
+		"an old, small backlog":        {blockReplay, func(p *Pair) { p.Standby.Applied, p.Standby.SmallBacklog = 1, true }, "", problem.Behind},
+		"an old, large backlog":        {blockReplay, func(p *Pair) { p.Standby.Applied = 69 }, problem.Behind, ""},
+		"blocked, and missing commits": {blockReplay, func(p *Pair) { p.Standby.Received = 80 }, problem.NotReceiving, ""},
+		"blocked, and unable to fence": {blockReplay, func(p *Pair) { p.Standby.Obstacle = "no device" }, problem.FencePathBroken, ""},
+		"blocked, and broken":          {blockReplay, func(p *Pair) { p.Standby.Breaks = "an error" }, problem.UnsafeSetting, ""},
+		"stalled for no known cause":   {blockReplay, func(p *Pair) { p.Standby.ReplayBlocked, p.Standby.Unsure, p.Standby.SmallBacklog = "", "", true }, problem.Behind, ""},
 
 		"a backup locks the primary":    {blockHeartbeat, func(*Pair) {}, "", ""},
-		"other commits arrive":          {blockHeartbeat, func(p *Pair) { p.Writer.Committing, p.Partner.Fed = true, true }, "", ""},
-		"other commits don't arrive":    {blockHeartbeat, func(p *Pair) { p.Writer.Committing = true }, problem.WritesHeldUp, ""},
-		"the last heartbeat is missing": {blockHeartbeat, func(p *Pair) { p.Partner.Applied-- }, problem.WritesHeldUp, ""},
-		"a large write is on its way":   {blockHeartbeat, func(p *Pair) { p.Partner.SmallBacklog, p.Writer.Sending = false, true }, "", ""},
-		"its heartbeat has just ended":  {blockHeartbeat, func(p *Pair) { p.Writer.Sending, p.Writer.Beating, p.Partner.Advancing = true, true, false }, "", ""},
+		"other commits arrive":          {blockHeartbeat, func(p *Pair) { p.Primary.Committing, p.Standby.Fed = true, true }, "", ""},
+		"other commits don't arrive":    {blockHeartbeat, func(p *Pair) { p.Primary.Committing = true }, problem.WritesHeldUp, ""},
+		"the last heartbeat is missing": {blockHeartbeat, func(p *Pair) { p.Standby.Applied-- }, problem.WritesHeldUp, ""},
+		"a large write is on its way":   {blockHeartbeat, func(p *Pair) { p.Standby.SmallBacklog, p.Primary.Sending = false, true }, "", ""},
+		"its heartbeat has just ended":  {blockHeartbeat, func(p *Pair) { p.Primary.Sending, p.Primary.HasHeartbeat, p.Standby.Advancing = true, true, false }, "", ""},
 		"replay stood still before it": {blockHeartbeat, func(p *Pair) {
-			p.Writer.Sending, p.Partner.Advancing, p.Partner.Applied = true, false, p.Writer.Applied-2
+			p.Primary.Sending, p.Standby.Advancing, p.Standby.Applied = true, false, p.Primary.Applied-2
 		}, problem.WritesHeldUp, ""},
-		"a large commit followed it": {blockHeartbeat, func(p *Pair) { p.Partner.SmallBacklog = false }, problem.WritesHeldUp, ""},
+		"a large commit followed it": {blockHeartbeat, func(p *Pair) { p.Standby.SmallBacklog = false }, problem.WritesHeldUp, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, w := serving(), Watch{}
@@ -61,7 +61,7 @@ func TestWhatPreventsAFailover(t *testing.T) {
 func TestNoOtherFaultIsExcused(t *testing.T) {
 	for _, s := range scenarios {
 		p := well()
-		p.Partner.SmallBacklog = true
+		p.Standby.SmallBacklog = true
 		if s.change(&p); judgeFailover(p) != Judge(p) {
 			t.Errorf("%s: %+v", s.name, judgeFailover(p))
 		}

@@ -34,8 +34,8 @@ type Side struct {
 	Facts
 	Reports bool // its daemon reports facts at all
 	Fresh   bool // that daemon was heard within [Fresh]
-	// Life is the server's now; "" while it is down.
-	Life string
+	// RunID is the server's now; "" while it is down.
+	RunID string
 	// Trusted says that the ledger trusts its copy of the data.
 	Trusted bool
 
@@ -44,10 +44,10 @@ type Side struct {
 
 // Pair is a writer, and the replica that is its partner or could be.
 type Pair struct {
-	Writer, Partner Side
-	// Serial and Life are those of the ledger's record.
+	Primary, Standby Side
+	// Serial and RunID are those of the ledger's record.
 	Serial uint64
-	Life   string
+	RunID  string
 	// Obstacle is why the partner would not take the group, whatever its data, as the ledger shows.
 	Obstacle string
 	// Outdated says that the two have not exchanged reports since an outage of the ledger. Their
@@ -112,23 +112,23 @@ func Judge(p Pair) Verdict {
 		return Verdict{Unproved, why}
 	}
 	if p.Obstacle != "" {
-		return Verdict{Complete, Reason{problem.NodeUnfit, p.Partner.Node, p.Obstacle}}
+		return Verdict{Complete, Reason{problem.NodeIneligible, p.Standby.Node, p.Obstacle}}
 	}
-	if p.Partner.Obstacle != "" {
-		return Verdict{Complete, Reason{problem.FencePathBroken, p.Writer.Node, p.Partner.Obstacle}}
+	if p.Standby.Obstacle != "" {
+		return Verdict{Complete, Reason{problem.FencePathBroken, p.Primary.Node, p.Standby.Obstacle}}
 	}
 	return Verdict{Level: Proved}
 }
 
-// WhyNotPair says why a replica can't become the partner, or "". One that is behind may: from then
-// on no write is on the writer alone. So may one whose release reports nothing, during an upgrade.
-func WhyNotPair(p Pair) string { return p.whyNotStandby().Why }
+// WhyNotStandby says why a replica can't become the standby, or "". One that is behind may: from then
+// on no write is on the primary alone. So may one whose release reports nothing, during an upgrade.
+func WhyNotStandby(p Pair) string { return p.whyNotStandby().Why }
 
-// whyNotStandby is [WhyNotPair] with the reason's code and node.
+// whyNotStandby is [WhyNotStandby] with the reason's code and node.
 func (p Pair) whyNotStandby() Reason {
-	switch r := p.Partner; {
-	case findFault(p.Writer, p.Partner).isSet():
-		return findFault(p.Writer, p.Partner)
+	switch r := p.Standby; {
+	case findFault(p.Primary, p.Standby).isSet():
+		return findFault(p.Primary, p.Standby)
 	case !r.Reports:
 		return Reason{}
 	case !r.isFreshAndUp():
@@ -143,7 +143,7 @@ func (p Pair) whyNotStandby() Reason {
 
 // Ails reports whether a writer says that its own server or storage takes no writes.
 func (s Side) Ails() bool {
-	return s.Reports && !s.LockedOut && (!s.Up || !s.Open || s.HindranceCode == problem.WritesHang)
+	return s.Reports && !s.LockedOut && (!s.Up || !s.Writable || s.HindranceCode == problem.WritesHang)
 }
 
 // isFreshAndUp reports whether the facts are fresh, and are those of a server that responds.
@@ -161,7 +161,7 @@ func findFault(w, r Side) Reason {
 		return w.brokenReason()
 	case r.isFreshAndUp() && r.Breaks != "":
 		return r.brokenReason()
-	case r.Life != "" && !r.Trusted:
+	case r.RunID != "" && !r.Trusted:
 		return Reason{problem.NeedsCopy, r.Node, Untrusted(r.Node)}
 	}
 	return Reason{}
@@ -192,15 +192,15 @@ func Untrusted(node string) string {
 
 // findBreach returns positive evidence that a takeover could lose a write, or zero.
 func (p Pair) findBreach() Reason {
-	switch w, r := p.Writer, p.Partner; {
-	case findFault(p.Writer, p.Partner).isSet():
-		return findFault(p.Writer, p.Partner)
-	case !p.hasCurrentFacts(w) || !w.Open:
+	switch w, r := p.Primary, p.Standby; {
+	case findFault(p.Primary, p.Standby).isSet():
+		return findFault(p.Primary, p.Standby)
+	case !p.hasCurrentFacts(w) || !w.Writable:
 		return Reason{}
 	case !w.Waits:
 		return newReason(problem.CommitsDontWait, w.Node, "commits on %s don't wait for %s: the synchronous replication settings were changed", w.Node, r.Node)
-	case w.Stranger != "":
-		return newReason(problem.Stranger, w.Node, "a replica at %s acknowledges commits in place of %s", w.Stranger, r.Node)
+	case w.ForeignReplica != "":
+		return newReason(problem.ForeignReplica, w.Node, "a replica at %s acknowledges commits in place of %s", w.ForeignReplica, r.Node)
 	case p.canCompareHeartbeats() && w.Applied > r.Received+maxUnreceived:
 		return newReason(problem.NotReceiving, r.Node, "%s has not received the last %d s of acknowledged commits", r.Node, w.Applied-r.Received)
 	}
@@ -210,13 +210,13 @@ func (p Pair) findBreach() Reason {
 // canCompareHeartbeats reports whether the standby's report shows which of the primary's current
 // heartbeats it has received.
 func (p Pair) canCompareHeartbeats() bool {
-	return p.hasCurrentFacts(p.Partner) && !p.Outdated && p.Partner.Unsure == "" && p.Writer.Beating
+	return p.hasCurrentFacts(p.Standby) && !p.Outdated && p.Standby.Unsure == "" && p.Primary.HasHeartbeat
 }
 
 // findSilence says why commits can't count on the standby's acknowledgement, or is zero.
 func (p Pair) findSilence() Reason {
-	switch w, r := p.Writer, p.Partner; {
-	case !p.hasCurrentFacts(w) || !w.Open: // older facts are about another standby, or none
+	switch w, r := p.Primary, p.Standby; {
+	case !p.hasCurrentFacts(w) || !w.Writable: // older facts are about another standby, or none
 		return Reason{}
 	case !w.Answered || w.Unanswered:
 		return newReason(problem.CommitsWait, r.Node, "commits are stalled, because the synchronous standby %s has stopped acknowledging them", r.Node)
@@ -229,7 +229,7 @@ func (p Pair) findSilence() Reason {
 // whyNotSynchronous says how a replica's own report falls short of a synchronous standby's, or is
 // zero.
 func (p Pair) whyNotSynchronous() Reason {
-	switch w, r := p.Writer, p.Partner; {
+	switch w, r := p.Primary, p.Standby; {
 	case r.Source == w.Node && !r.Receiving && r.Uncompared:
 		why := r.Node + " has not been checked for errant transactions yet"
 		return Reason{problem.Unconfirmed, r.Node, withDetail(why, r.lastError)}
@@ -243,23 +243,23 @@ func (p Pair) whyNotSynchronous() Reason {
 
 // findMissingProof returns the first part of the proof that is missing, or zero.
 func (p Pair) findMissingProof() Reason {
-	for _, s := range []Side{p.Partner, p.Writer} {
+	for _, s := range []Side{p.Standby, p.Primary} {
 		if why := p.whyFactsDontCount(s); why.isSet() {
 			return why
 		}
 	}
-	switch w, r := p.Writer, p.Partner; {
+	switch w, r := p.Primary, p.Standby; {
 	case r.Logins.Code != "":
 		return Reason{r.Logins.Code, r.Node, r.failedLogin().What}
-	case r.Life != p.Life:
+	case r.RunID != p.RunID:
 		return newReason(problem.ServerRestarted, r.Node, "the database server of %s has restarted", r.Node)
-	case !w.Open:
+	case !w.Writable:
 		return newReason(problem.ServerClosed, w.Node, "the database server of %s is read-only", w.Node)
-	case !w.Beating && w.Hindrance != "":
+	case !w.HasHeartbeat && w.Hindrance != "":
 		return newReason(w.HindranceCode, w.Node, "%s: %s", w.Node, w.Hindrance)
-	case !w.Beating && w.Committing:
+	case !w.HasHeartbeat && w.Committing:
 		return newReason(problem.WritesHeldUp, w.Node, "%s's heartbeat write is slow; client commits still succeed", w.Node)
-	case !w.Beating:
+	case !w.HasHeartbeat:
 		return newReason(problem.WritesHang, w.Node, "the heartbeat write on %s does not commit", w.Node)
 	case p.whyNotSynchronous().isSet():
 		return p.whyNotSynchronous()

@@ -10,11 +10,11 @@ import (
 // well is a pair of which everything is proved.
 func well() Pair {
 	return Pair{
-		Serial: 7, Life: "life",
-		Writer: Side{Node: "db1", Reports: true, Fresh: true, Trusted: true, Life: "own", Facts: Facts{
-			Serial: 7, Up: true, Open: true, Data: "D", Applied: 100, Position: "0-1-9", Waits: true, Answered: true, Beating: true,
+		Serial: 7, RunID: "life",
+		Primary: Side{Node: "db1", Reports: true, Fresh: true, Trusted: true, RunID: "own", Facts: Facts{
+			Serial: 7, Up: true, Writable: true, Data: "D", Applied: 100, Position: "0-1-9", Waits: true, Answered: true, HasHeartbeat: true,
 		}},
-		Partner: Side{Node: "db2", Reports: true, Fresh: true, Trusted: true, Life: "life", Facts: Facts{
+		Standby: Side{Node: "db2", Reports: true, Fresh: true, Trusted: true, RunID: "life", Facts: Facts{
 			Serial: 7, Up: true, Data: "D", Applied: 99, Received: 99, Source: "db1", Receiving: true, Acknowledges: true, Applying: true, Advancing: true,
 		}},
 	}
@@ -29,42 +29,42 @@ var scenarios = []struct {
 	why    string
 	pairs  bool
 }{
-	{"the writer's log is off", func(p *Pair) { p.Writer.Breaks = "its log is off" }, Broken, "db1: its log is off", false},
-	{"the partner has a filter", func(p *Pair) { p.Partner.Breaks = "it has a filter" }, Broken, "db2: it has a filter", false},
-	{"the partner's copy was made by hand", func(p *Pair) { p.Partner.Trusted = false }, Broken, "db2 needs a rebuild", false},
-	{"somebody changed the wait", func(p *Pair) { p.Writer.Waits = false }, Broken, "don't wait for db2", true},
-	{"a backup of the partner acknowledges", func(p *Pair) { p.Writer.Stranger = "10.0.0.9" }, Broken, "10.0.0.9", true},
-	{"acknowledged heartbeats don't arrive", func(p *Pair) { p.Writer.Applied = 109 }, Broken, "has not received the last 10 s", true},
+	{"the writer's log is off", func(p *Pair) { p.Primary.Breaks = "its log is off" }, Broken, "db1: its log is off", false},
+	{"the partner has a filter", func(p *Pair) { p.Standby.Breaks = "it has a filter" }, Broken, "db2: it has a filter", false},
+	{"the partner's copy was made by hand", func(p *Pair) { p.Standby.Trusted = false }, Broken, "db2 needs a rebuild", false},
+	{"somebody changed the wait", func(p *Pair) { p.Primary.Waits = false }, Broken, "don't wait for db2", true},
+	{"a backup of the partner acknowledges", func(p *Pair) { p.Primary.ForeignReplica = "10.0.0.9" }, Broken, "10.0.0.9", true},
+	{"acknowledged heartbeats don't arrive", func(p *Pair) { p.Primary.Applied = 109 }, Broken, "has not received the last 10 s", true},
 
-	{"the partner isn't connected", func(p *Pair) { p.Writer.Answered = false }, Silent, "db2 has stopped acknowledging them", true},
-	{"waiting commits are killed", func(p *Pair) { p.Writer.Unanswered = true }, Silent, "db2 has stopped acknowledging them", true},
-	{"the partner says that it isn't connected", func(p *Pair) { p.Partner.Receiving = false }, Silent, "is not replicating from db1", false},
-	{"the partner follows another server", func(p *Pair) { p.Partner.Source = "" }, Silent, "is not replicating from db1", false},
+	{"the partner isn't connected", func(p *Pair) { p.Primary.Answered = false }, Silent, "db2 has stopped acknowledging them", true},
+	{"waiting commits are killed", func(p *Pair) { p.Primary.Unanswered = true }, Silent, "db2 has stopped acknowledging them", true},
+	{"the partner says that it isn't connected", func(p *Pair) { p.Standby.Receiving = false }, Silent, "is not replicating from db1", false},
+	{"the partner follows another server", func(p *Pair) { p.Standby.Source = "" }, Silent, "is not replicating from db1", false},
 
-	{"the partner's daemon is silent", func(p *Pair) { p.Partner.Fresh = false }, Unproved, "db2 has not reported", false},
-	{"the writer's daemon is silent", func(p *Pair) { p.Writer.Fresh = false }, Unproved, "db1 has not reported", true},
-	{"the partner has not reported yet", func(p *Pair) { p.Partner.Reports, p.Partner.Facts = false, Facts{} },
+	{"the partner's daemon is silent", func(p *Pair) { p.Standby.Fresh = false }, Unproved, "db2 has not reported", false},
+	{"the writer's daemon is silent", func(p *Pair) { p.Primary.Fresh = false }, Unproved, "db1 has not reported", true},
+	{"the partner has not reported yet", func(p *Pair) { p.Standby.Reports, p.Standby.Facts = false, Facts{} },
 		Unproved, "is starting", true},
-	{"the partner's server hangs", func(p *Pair) { p.Partner.Up = false }, Unproved, "server of db2 is not responding", false},
-	{"the partner has not looked since the pairing", func(p *Pair) { p.Partner.Serial-- }, Unproved, "db2 has not reported yet that synchronous", true},
-	{"the writer has not looked since the pairing", func(p *Pair) { p.Writer.Serial-- }, Unproved, "db1 has not reported yet that synchronous", true},
-	{"the partner's server has restarted", func(p *Pair) { p.Partner.Life = "other" }, Unproved, "has restarted", true},
-	{"a killed commit isn't confirmed yet", func(p *Pair) { p.Writer.Unsure = "a wait was ended" }, Unproved, "db1: a wait was ended", true},
-	{"the partner's table can't be read", func(p *Pair) { p.Partner.Unsure = "no table" }, Unproved, "db2: no table", true},
-	{"the writer is closed", func(p *Pair) { p.Writer.Open = false }, Unproved, "read-only", true},
-	{"the writer's disk hangs", func(p *Pair) { p.Writer.Beating = false }, Unproved, "does not commit", true},
-	{"the partner doesn't acknowledge", func(p *Pair) { p.Partner.Acknowledges = false }, Unproved, "not synchronously", false},
-	{"the partner's applier is paused", func(p *Pair) { p.Partner.Applying = false }, Unproved, "replay is stopped", true},
-	{"the partner's applier waits for a lock", func(p *Pair) { p.Partner.Advancing, p.Partner.Applied = false, 96 }, Unproved, "4 s behind, and is not advancing", true},
-	{"the partner is far behind", func(p *Pair) { p.Partner.Applied = 60 }, Unproved, "40 s behind", true},
-	{"the partner has another database's heartbeat", func(p *Pair) { p.Partner.Data = "E" }, Unproved, "not replayed a heartbeat write from db1", true},
+	{"the partner's server hangs", func(p *Pair) { p.Standby.Up = false }, Unproved, "server of db2 is not responding", false},
+	{"the partner has not looked since the pairing", func(p *Pair) { p.Standby.Serial-- }, Unproved, "db2 has not reported yet that synchronous", true},
+	{"the writer has not looked since the pairing", func(p *Pair) { p.Primary.Serial-- }, Unproved, "db1 has not reported yet that synchronous", true},
+	{"the partner's server has restarted", func(p *Pair) { p.Standby.RunID = "other" }, Unproved, "has restarted", true},
+	{"a killed commit isn't confirmed yet", func(p *Pair) { p.Primary.Unsure = "a wait was ended" }, Unproved, "db1: a wait was ended", true},
+	{"the partner's table can't be read", func(p *Pair) { p.Standby.Unsure = "no table" }, Unproved, "db2: no table", true},
+	{"the writer is closed", func(p *Pair) { p.Primary.Writable = false }, Unproved, "read-only", true},
+	{"the writer's disk hangs", func(p *Pair) { p.Primary.HasHeartbeat = false }, Unproved, "does not commit", true},
+	{"the partner doesn't acknowledge", func(p *Pair) { p.Standby.Acknowledges = false }, Unproved, "not synchronously", false},
+	{"the partner's applier is paused", func(p *Pair) { p.Standby.Applying = false }, Unproved, "replay is stopped", true},
+	{"the partner's applier waits for a lock", func(p *Pair) { p.Standby.Advancing, p.Standby.Applied = false, 96 }, Unproved, "4 s behind, and is not advancing", true},
+	{"the partner is far behind", func(p *Pair) { p.Standby.Applied = 60 }, Unproved, "40 s behind", true},
+	{"the partner has another database's heartbeat", func(p *Pair) { p.Standby.Data = "E" }, Unproved, "not replayed a heartbeat write from db1", true},
 
 	{"the partner fails a check", func(p *Pair) { p.Obstacle = "a bad check" }, Complete, "a bad check", true},
-	{"the partner can't fence the writer", func(p *Pair) { p.Partner.Obstacle = "no fence path" }, Complete, "no fence path", true},
+	{"the partner can't fence the writer", func(p *Pair) { p.Standby.Obstacle = "no fence path" }, Complete, "no fence path", true},
 }
 
 func TestScenarios(t *testing.T) {
-	if v := Judge(well()); v != (Verdict{Level: Proved}) || WhyNotPair(well()) != "" {
+	if v := Judge(well()); v != (Verdict{Level: Proved}) || WhyNotStandby(well()) != "" {
 		t.Fatalf("a pair that is well is %v: %s", v.Level, v.Why)
 	}
 	for _, s := range scenarios {
@@ -74,7 +74,7 @@ func TestScenarios(t *testing.T) {
 			if v := Judge(p); v.Level != s.level || !strings.Contains(v.Why, s.why) {
 				t.Errorf("%v: %q, want %v: %q", v.Level, v.Why, s.level, s.why)
 			}
-			if why := WhyNotPair(p); (why == "") != s.pairs {
+			if why := WhyNotStandby(p); (why == "") != s.pairs {
 				t.Errorf("why it can't become the partner: %q", why)
 			}
 		})
@@ -98,10 +98,10 @@ func TestNoFaultHidesAnother(t *testing.T) {
 
 func TestAnOldReportDropsNoStandby(t *testing.T) {
 	for name, change := range map[string]func(*Pair){
-		"a fault that a silent daemon reported last":  func(p *Pair) { p.Partner.Breaks, p.Partner.Fresh = "a filter", false },
-		"a server that is down gets its alone_after":  func(p *Pair) { p.Partner.Breaks, p.Partner.Up = "it is down", false },
-		"a look from before the wait was switched on": func(p *Pair) { p.Writer.Waits, p.Writer.Serial = false, 6 },
-		"a report from before it had caught up":       func(p *Pair) { p.Partner.Received, p.Partner.Serial = 3, 6 },
+		"a fault that a silent daemon reported last":  func(p *Pair) { p.Standby.Breaks, p.Standby.Fresh = "a filter", false },
+		"a server that is down gets its alone_after":  func(p *Pair) { p.Standby.Breaks, p.Standby.Up = "it is down", false },
+		"a look from before the wait was switched on": func(p *Pair) { p.Primary.Waits, p.Primary.Serial = false, 6 },
+		"a report from before it had caught up":       func(p *Pair) { p.Standby.Received, p.Standby.Serial = 3, 6 },
 	} {
 		p := well()
 		if change(&p); Judge(p).Level != Unproved {
@@ -156,7 +156,7 @@ func TestEachCheckIsNewsWithoutAPrimary(t *testing.T) {
 }
 
 func FuzzFacts(f *testing.F) {
-	f.Add(well().Writer.String())
+	f.Add(well().Primary.String())
 	f.Add(Facts{Breaks: "a\tb\nc"}.String())
 	f.Add("follows")
 	f.Fuzz(func(t *testing.T, text string) {

@@ -29,10 +29,10 @@ func SideOf(node string, report arbiter.Served, data arbiter.Data, fresh bool) S
 		trusted, facts.ReplayBlocked, facts.Unsure = true, "", "the data directory has not been identified yet"
 	}
 	// A replica that was cut off may report before it has learned of the last promotions.
-	if facts.Receiving && facts.Compared != 0 && facts.Compared != data.Epoch && trusted && node != data.Partner {
+	if facts.Receiving && facts.Compared != 0 && facts.Compared != data.Epoch && trusted && node != data.Standby {
 		facts.Receiving, facts.Uncompared = false, true
 	}
-	return Side{Node: node, Facts: facts, Reports: reports, Fresh: fresh, Life: report.Life, Trusted: trusted, lastError: report.Note}
+	return Side{Node: node, Facts: facts, Reports: reports, Fresh: fresh, RunID: report.RunID, Trusted: trusted, lastError: report.Note}
 }
 
 // Remembering returns a Known that parses each report once. It is for one goroutine and one record.
@@ -71,23 +71,23 @@ func (k Known) Verdict(node string) Verdict { return k.judgeNode(node, judgeFail
 
 func (k Known) judgeNode(node string, judge func(Pair) Verdict) Verdict {
 	in := k.Record.Groups[k.Group]
-	side, primary := k.Side(node), k.Side(in.Data.Writer)
-	managed := in.Data.Writer != "" && !in.Data.IsDetached()
+	side, primary := k.Side(node), k.Side(in.Data.Primary)
+	managed := in.Data.Primary != "" && !in.Data.IsDetached()
 	// A server that misses a check may still take writes.
-	serves := in.Writes() && k.Alive(primary.Node) && (primary.Open || !primary.Up)
-	switch err := k.Record.MayWrite(k.Group, node, side.Life); {
+	serves := in.Writes() && k.Alive(primary.Node) && (primary.Writable || !primary.Up)
+	switch err := k.Record.MayWrite(k.Group, node, side.RunID); {
 	case managed && side.Lacks != "":
 		return Verdict{Broken, Reason{problem.DatabaseOutdated, node, side.Lacks}}
 	case managed && err != nil && findFault(primary, side).isSet(): // that says more than the ledger
 		return Verdict{Broken, findFault(primary, side)}
-	case managed && err != nil && side.LockedOut && node == in.Data.Partner:
+	case managed && err != nil && side.LockedOut && node == in.Data.Standby:
 		return Verdict{Broken, side.notUpReason()}
 	case err != nil:
-		return Verdict{Broken, Reason{problem.NoPartner, node, err.Error()}}
+		return Verdict{Broken, Reason{problem.NoStandby, node, err.Error()}}
 	case node == primary.Node:
 		return Verdict{Level: Proved}
 	case serves:
-		return judge(Pair{Writer: primary, Partner: side, Serial: in.Data.Serial, Life: in.Data.Life, Obstacle: k.Obstacle(node)})
+		return judge(Pair{Primary: primary, Standby: side, Serial: in.Data.Serial, RunID: in.Data.RunID, Obstacle: k.Obstacle(node)})
 	case k.Record.Sealed(): // the writer may go on by another ledger
 		return Verdict{Unproved, Reason{problem.LedgerSealed, "", problem.NewLedgerSealed().What}}
 	case !k.Fresh(node): // it is gone as well; or this node is cut off, and its record is old

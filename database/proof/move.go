@@ -23,7 +23,7 @@ func (k Known) ForMove(node string) Verdict {
 	return verdict
 }
 
-func (k Known) primarySide() Side { return k.Side(k.Record.Groups[k.Group].Data.Writer) }
+func (k Known) primarySide() Side { return k.Side(k.Record.Groups[k.Group].Data.Primary) }
 
 // primaryIsStoppingOrDown reports whether the primary is being stopped, or doesn't respond. It then
 // commits no heartbeat.
@@ -43,7 +43,7 @@ func (s Side) EndsBackup() string {
 // Upcoming is the number of a heartbeat that the writer has not committed yet: the one after the
 // last that it has reported may be committed already. It is 0 if a move to the node can't wait for one.
 func (k Known) Upcoming(node string) uint64 {
-	if primary := k.primarySide(); primary.Beating && primary.Node != node && !k.primaryIsStoppingOrDown() {
+	if primary := k.primarySide(); primary.HasHeartbeat && primary.Node != node && !k.primaryIsStoppingOrDown() {
 		return primary.Applied + 2
 	}
 	return 0

@@ -106,18 +106,18 @@ func (c Case) Outdated(s Side) problem.Problem {
 
 func (c Case) primaryGoneProblem() problem.Problem {
 	data, state := c.group().Data, "not responding"
-	if c.isPoweredOff(data.Writer) {
+	if c.isPoweredOff(data.Primary) {
 		state = "powered off"
 	}
 	p := problem.Problem{
-		Code: problem.DatabaseWriterGone, Node: data.Writer, What: fmt.Sprintf("only %s has all committed writes, and that node is %s", data.Writer, state),
-		Remedy: fmt.Sprintf("bring %s back; if its data is lost for good: %s", data.Writer, c.acceptLoss()),
+		Code: problem.DatabasePrimaryGone, Node: data.Primary, What: fmt.Sprintf("only %s has all committed writes, and that node is %s", data.Primary, state),
+		Remedy: fmt.Sprintf("bring %s back; if its data is lost for good: %s", data.Primary, c.acceptLoss()),
 	}
 	if g := c.group(); g.Protection == arbiter.ProtectLease && g.Writes() {
-		p.Remedy = fmt.Sprintf("bring %s back; if its data is lost for good, power it off, run %s, and then: %s", data.Writer, problem.Solevip("fence", "confirm", data.Writer), c.acceptLoss())
+		p.Remedy = fmt.Sprintf("bring %s back; if its data is lost for good, power it off, run %s, and then: %s", data.Primary, problem.Solevip("fence", "confirm", data.Primary), c.acceptLoss())
 	}
-	if data.Partner != "" && c.isGone(data.Partner) {
-		p.What = fmt.Sprintf("only %s and %s have all committed writes, and both are powered off or not responding", data.Writer, data.Partner)
+	if data.Standby != "" && c.isGone(data.Standby) {
+		p.What = fmt.Sprintf("only %s and %s have all committed writes, and both are powered off or not responding", data.Primary, data.Standby)
 	}
 	return p
 }
@@ -143,10 +143,10 @@ func (c Case) needsRebuild(s Side) problem.Problem {
 	return p
 }
 
-// HasExtra is the problem of a replica that can't follow the writer.
-func (c Case) HasExtra(node string) problem.Problem {
+// HasErrant is the problem of a replica that can't follow the primary.
+func (c Case) HasErrant(node string) problem.Problem {
 	return problem.Problem{
-		Code: problem.ExtraTransactions, Node: node, What: node + " has errant transactions, so it can't replicate from the primary",
+		Code: problem.ErrantTransactions, Node: node, What: node + " has errant transactions, so it can't replicate from the primary",
 		Remedy:  "a rebuild (" + problem.Solevip("db", "rebuild", c.Name) + ") would discard the errant transactions, so list and review them first",
 		Command: problem.Solevip("db", "extra", c.Name), RunOn: node,
 	}

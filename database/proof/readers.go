@@ -12,12 +12,12 @@ import (
 // and so does a server that refuses new clients.
 func (k Known) LagsForReaders(limit time.Duration, onPrimary bool) bool {
 	data := k.Record.Groups[k.Group].Data
-	primary, standby := k.Side(data.Writer), k.Side(data.Partner)
+	primary, standby := k.Side(data.Primary), k.Side(data.Standby)
 	if onPrimary {
 		limit /= 2
 	}
 	switch {
-	case !k.Alive(primary.Node) || !primary.Open || primary.Applied == 0:
+	case !k.Alive(primary.Node) || !primary.Writable || primary.Applied == 0:
 		return false
 	case standby.Up && !standby.Trusted || standby.RefusesEverybody() && !primary.RefusesEverybody():
 		return true
@@ -25,7 +25,7 @@ func (k Known) LagsForReaders(limit time.Duration, onPrimary bool) bool {
 		return false
 	case !standby.Reports: // its daemon starts, or is of an older release: nothing moves for that
 		return onPrimary
-	case !standby.Up || standby.Data != primary.Data || standby.Life != data.Life:
+	case !standby.Up || standby.Data != primary.Data || standby.RunID != data.RunID:
 		return true
 	}
 	return primary.Applied > standby.Applied+uint64(limit/Every)
@@ -35,10 +35,10 @@ func (k Known) LagsForReaders(limit time.Duration, onPrimary bool) bool {
 // service, if it is good for readers. Otherwise it returns "".
 func (k Known) NextForReaders(limit time.Duration) string {
 	data := k.Record.Groups[k.Group].Data
-	if data.Partner != "" && k.Record.Nodes[data.Partner].Standby == "" {
+	if data.Standby != "" && k.Record.Nodes[data.Standby].OutOfService == "" {
 		return ""
 	}
-	primary := k.Side(data.Writer)
+	primary := k.Side(data.Primary)
 	next := k.Side(cmp.Or(primary.Nominee, primary.Spare))
 	lags := next.ReplaysSlowly() || limit > 0 && primary.Applied > next.Applied+uint64(limit/Every)
 	// Fresh would be too strict: it is false for a moment whenever two beats of a node overlap.

@@ -9,13 +9,13 @@ import (
 )
 
 func TestLagsForReaders(t *testing.T) {
-	writes := Facts{Up: true, Open: true, Data: "d", Applied: 100}
+	writes := Facts{Up: true, Writable: true, Data: "d", Applied: 100}
 	at := func(applied uint64) string { return Facts{Up: true, Data: "d", Applied: applied}.String() }
 	for name, row := range map[string]struct {
 		primary          Facts
 		standby          string
 		noLimit, silent  bool
-		life, copies     string // that the ledger has instead
+		runID, copies    string // that the ledger has instead
 		leaves, staysOff bool   // the readers, when they are on the partner, and when they are on the writer
 	}{
 		"caught up":                  {primary: writes, standby: at(99)},
@@ -25,7 +25,7 @@ func TestLagsForReaders(t *testing.T) {
 		"at the limit":               {primary: writes, standby: at(70), staysOff: true},
 		"above the limit":            {primary: writes, standby: at(69), leaves: true, staysOff: true},
 		"no limit":                   {primary: writes, standby: at(1), noLimit: true},
-		"it has restarted":           {primary: writes, standby: at(99), life: "earlier", leaves: true, staysOff: true},
+		"it has restarted":           {primary: writes, standby: at(99), runID: "earlier", leaves: true, staysOff: true},
 		"it has a backup on trial":   {primary: writes, standby: at(99), copies: "db1=c", noLimit: true, leaves: true, staysOff: true},
 		"its server is down":         {primary: writes, standby: Facts{}.String(), leaves: true, staysOff: true},
 		"it applied no heartbeat":    {primary: writes, standby: Facts{Up: true}.String(), leaves: true, staysOff: true},
@@ -34,11 +34,11 @@ func TestLagsForReaders(t *testing.T) {
 		"the writer is closed":       {primary: Facts{Up: true, Data: "d", Applied: 100}, standby: at(1)},
 	} {
 		node := func(facts string) arbiter.Node {
-			return arbiter.Node{Servers: arbiter.Servers(map[string]arbiter.Served{"orders": {Life: "l", Facts: facts}})}
+			return arbiter.Node{Servers: arbiter.Servers(map[string]arbiter.Served{"orders": {RunID: "l", Facts: facts}})}
 		}
 		k := Known{
 			Record: arbiter.Record{
-				Groups: map[string]arbiter.Group{"orders": {Data: arbiter.Data{Writer: "db1", Partner: "db2", Life: cmp.Or(row.life, "l"), Copies: row.copies}}},
+				Groups: map[string]arbiter.Group{"orders": {Data: arbiter.Data{Primary: "db1", Standby: "db2", RunID: cmp.Or(row.runID, "l"), Copies: row.copies}}},
 				Nodes:  map[string]arbiter.Node{"db1": node(row.primary.String()), "db2": node(row.standby)},
 			},
 			Group: "orders", Fresh: func(string) bool { return true }, Alive: func(string) bool { return !row.silent },
@@ -68,8 +68,8 @@ func TestReadersMoveOnlyToANomineeThatSuitsThem(t *testing.T) {
 	} {
 		k := Known{
 			Record: arbiter.Record{
-				Groups: map[string]arbiter.Group{"orders": {Data: arbiter.Data{Writer: "db1", Partner: row.standby}}},
-				Nodes:  map[string]arbiter.Node{row.outOfService: {Standby: "root"}},
+				Groups: map[string]arbiter.Group{"orders": {Data: arbiter.Data{Primary: "db1", Standby: row.standby}}},
+				Nodes:  map[string]arbiter.Node{row.outOfService: {OutOfService: "root"}},
 			},
 			Group: "orders", Newer: map[string]arbiter.Served{
 				"db1": {Facts: Facts{Up: true, Waits: true, Applied: 100, Nominee: "db3"}.String()},
@@ -77,7 +77,7 @@ func TestReadersMoveOnlyToANomineeThatSuitsThem(t *testing.T) {
 			},
 		}
 		k.Alive = func(node string) bool { return node != row.silent }
-		k.Obstacle = func(node string) string { return k.Record.Nodes[node].Standby }
+		k.Obstacle = func(node string) string { return k.Record.Nodes[node].OutOfService }
 		if got := k.NextForReaders(5 * time.Second); got != row.want {
 			t.Errorf("%s: %q", name, got)
 		}

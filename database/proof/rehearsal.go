@@ -33,7 +33,7 @@ func (s Side) judgeRehearsal() Verdict {
 // judgeFailoverAndRehearsal is [judgeFailover], but [Proved] also needs the standby's rehearsal.
 func judgeFailoverAndRehearsal(p Pair) Verdict {
 	verdict := judgeFailover(p)
-	if why := p.Partner.judgeRehearsal(); verdict.Level == Proved && why.isSet() {
+	if why := p.Standby.judgeRehearsal(); verdict.Level == Proved && why.isSet() {
 		return why
 	}
 	return verdict

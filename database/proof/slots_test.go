@@ -17,10 +17,10 @@ func TestWhichSlotsAMoveLoses(t *testing.T) {
 	barman := func(from uint64) dbstate.Slot { return dbstate.Slot{Name: "barman", From: from} }
 	cdc := dbstate.Slot{Name: "cdc", Decodes: "5 pgoutput", From: 70, Copied: true}
 	synced := dbstate.Slot{Name: "cdc", Decodes: "5 pgoutput", Copied: true}
-	serving := func(slots ...dbstate.Slot) Facts { return Facts{Up: true, Open: true, Slots: reportOf(slots...)} }
+	serving := func(slots ...dbstate.Slot) Facts { return Facts{Up: true, Writable: true, Slots: reportOf(slots...)} }
 	stopping := serving(barman(50))
 	stopping.Stopped = true
-	older := Facts{Up: true, Open: true, LeavesBehind: "plain"}
+	older := Facts{Up: true, Writable: true, LeavesBehind: "plain"}
 	var many []dbstate.Slot
 	for i := range maxSlots + 2 {
 		many = append(many, dbstate.Slot{Name: fmt.Sprint("s", i)})
@@ -32,7 +32,7 @@ func TestWhichSlotsAMoveLoses(t *testing.T) {
 		pending bool
 	}{
 		"no slots":                        {serving(), reportOf(), "", false},
-		"a kind of server without slots":  {Facts{Up: true, Open: true}, nil, "", false},
+		"a kind of server without slots":  {Facts{Up: true, Writable: true}, nil, "", false},
 		"the target lacks it":             {serving(barman(50)), reportOf(), ": barman", false},
 		"the target has it":               {serving(barman(50)), reportOf(barman(50)), "", false},
 		"the target's is ahead":           {serving(barman(50)), reportOf(barman(51)), ": barman", false},
@@ -47,9 +47,9 @@ func TestWhichSlotsAMoveLoses(t *testing.T) {
 		"the target runs 0.5.0":           {serving(cdc, barman(50)), nil, ": barman", false},
 		"the primary runs 0.5.0":          {older, reportOf(), "plain", false},
 	} {
-		c := cluster{group: arbiter.Group{Data: arbiter.Data{Writer: "db1", Partner: "db2"}}}
-		c.Writer = Side{Node: "db1", Facts: row.primary, Reports: true}
-		c.Partner = Side{Node: "db2", Facts: Facts{Up: true, Slots: row.target}, Reports: true}
+		c := cluster{group: arbiter.Group{Data: arbiter.Data{Primary: "db1", Standby: "db2"}}}
+		c.Primary = Side{Node: "db1", Facts: row.primary, Reports: true}
+		c.Standby = Side{Node: "db2", Facts: Facts{Up: true, Slots: row.target}, Reports: true}
 		why, pending := c.known().SlotLoss("db2")
 		if why.IsZero() != (row.lost == "") || !strings.HasSuffix(why.What, row.lost) || pending != row.pending {
 			t.Errorf("%s: %+v, pending: %v", name, why, pending)

@@ -5,8 +5,8 @@ const maxSpareBehind = 5
 
 // WhyNoSpare says why a replica can't replace the synchronous standby now, or "".
 func WhyNoSpare(p Pair) string {
-	p.Partner.Acknowledges = true // it begins to when it is asked
-	switch r := p.Partner; {
+	p.Standby.Acknowledges = true // it begins to when it is asked
+	switch r := p.Standby; {
 	case !r.Reports || !r.Fresh:
 		return r.staleReason().Why
 	case r.Async:
@@ -15,10 +15,10 @@ func WhyNoSpare(p Pair) string {
 		return r.failedLogin().What
 	case !r.Up:
 		return r.notUpReason().Why
-	case WhyNotPair(p) == "" && p.Writer.Applied > r.Received+maxSpareBehind:
-		return r.Node + " has not received the latest writes of " + p.Writer.Node
+	case WhyNotStandby(p) == "" && p.Primary.Applied > r.Received+maxSpareBehind:
+		return r.Node + " has not received the latest writes of " + p.Primary.Node
 	}
-	return WhyNotPair(p)
+	return WhyNotStandby(p)
 }
 
 // ReplaysSlowly reports whether replay would delay a replica's promotion. PostgreSQL also changes its

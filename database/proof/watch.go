@@ -37,7 +37,7 @@ func (w Watch) applyGrace(now time.Duration, topic string, c cause) problem.Prob
 }
 
 // noStandby is the cause that the topics of the standby are timed by.
-var noStandby = routineCause(problem.Problem{Code: problem.NoPartner})
+var noStandby = routineCause(problem.Problem{Code: problem.NoStandby})
 
 // causeIf returns the cause if a condition holds, and otherwise zero.
 func causeIf(holds bool, c cause) cause {
@@ -67,7 +67,7 @@ func (w *Watch) Note(now time.Duration, c Case) {
 	}
 	w.stopped, w.starting = stopped, !stopped && w.Away() && now < w.startBy && c.everyCandidate(func(s Side) bool { return !s.Up })
 	w.tracker.Observe(now, topicProof, causeIf(standby == "", noStandby))
-	w.tracker.Observe(now, topicStandby, causeIf(c.group().Data.Partner == "" && !w.Away(), noStandby))
+	w.tracker.Observe(now, topicStandby, causeIf(c.group().Data.Standby == "" && !w.Away(), noStandby))
 	w.proved = w.proved || standby != ""
 }
 
@@ -118,7 +118,7 @@ func (w Watch) Down(now time.Duration, c Case) problem.Problem {
 // that one can take over.
 func (w Watch) Successor(now time.Duration, c Case) (node string, why problem.Problem) {
 	node, cause := c.findSuccessor()
-	if next := c.Side(c.group().Data.Writer).Nominee; next != "" && node == "" && !w.LongUnproved(now) {
+	if next := c.Side(c.group().Data.Primary).Nominee; next != "" && node == "" && !w.LongUnproved(now) {
 		return "", c.ofGroup(problem.Problem{Code: problem.DatabaseSettling, Node: next, What: next + " is becoming the synchronous standby"})
 	}
 	if w.proved && !w.starting && cause.Code == problem.ServerDown && c.Side(cause.Node).Reports { // no move or start explains it
@@ -139,14 +139,14 @@ type replicaWatch struct {
 // wrong with the only replica.
 func (w *Watch) updateReplicas(now time.Duration, c Case) {
 	data, before := c.group().Data, w.replicas
-	if w.replicas = nil; len(c.Members) < 3 || data.IsDetached() || !c.Side(data.Writer).Open {
+	if w.replicas = nil; len(c.Members) < 3 || data.IsDetached() || !c.Side(data.Primary).Writable {
 		return
 	}
 	w.replicas = map[string]replicaWatch{}
 	for _, node := range c.Members {
 		s, r := c.Side(node), before[node]
 		isLongGone := c.isGone(node) && now > r.heardAt+time.Minute
-		if node == data.Writer || node == data.Partner || isLongGone || s.isRebuilding() {
+		if node == data.Primary || node == data.Standby || isLongGone || s.isRebuilding() {
 			continue
 		}
 		if s.Fresh && !c.isGone(node) {
@@ -184,11 +184,11 @@ func (c Case) stallCause(last, s Side) cause {
 // Replicates reports whether current reports prove that a member keeps up with a primary that commits,
 // and has passed its rehearsals.
 func (c Case) Replicates(node string) bool {
-	primary, s := c.Side(c.group().Data.Writer), c.Side(node)
+	primary, s := c.Side(c.group().Data.Primary), c.Side(node)
 	healthy := s.isFreshAndUp() && s.Trusted && s.Breaks == "" && s.Unsure == "" && s.FullDisk == ""
 	rehearsed := s.Rehearsal.Failed == "" && s.Rehearsal.Pending == "" && s.Logins.Code == ""
 	follows := s.Source == primary.Node && s.Receiving && s.Applying && s.Advancing && primary.Applied <= s.Applied+MaxLag
-	primaryCommits := c.holderHasAddresses() && c.group().Writes() && primary.isFreshAndUp() && primary.Beating
+	primaryCommits := c.holderHasAddresses() && c.group().Writes() && primary.isFreshAndUp() && primary.HasHeartbeat
 	return primaryCommits && healthy && rehearsed && follows
 }
 
@@ -198,7 +198,7 @@ func (w Watch) Replica(node string) problem.Problem { return w.replicas[node].pr
 // whyStalled compares two reports, because a server may not notice that its connection is dead. Lag
 // alone is no fault. Replay can be seen to hang only where an LSN advances within a transaction.
 func (c Case) whyStalled(last, s Side) (p problem.Problem, excused bool) {
-	primary, was, is := c.Side(c.group().Data.Writer), cmp.Or(last.Replication, &Replication{}), cmp.Or(s.Replication, &Replication{})
+	primary, was, is := c.Side(c.group().Data.Primary), cmp.Or(last.Replication, &Replication{}), cmp.Or(s.Replication, &Replication{})
 	replays := s.Applied != last.Applied || is.LSN != was.LSN
 	heldByQuery := s.ReplayBlocked != "" && s.Unsure != ""
 	replayHangs := is.LSN != "" && !replays && s.Received > s.Applied
@@ -210,7 +210,7 @@ func (c Case) whyStalled(last, s Side) (p problem.Problem, excused bool) {
 	case !s.Trusted || s.Diverged() || s.Breaks != "":
 		why, excused = findFault(Side{}, s), false
 	case s.Source != primary.Node || !s.Receiving:
-		why = Pair{Writer: primary, Partner: s}.whyNotSynchronous()
+		why = Pair{Primary: primary, Standby: s}.whyNotSynchronous()
 	case primary.Applied > s.Received && !s.Fed && is.Received == was.Received:
 		why = newReason(problem.NotReceiving, s.Node, "%s is connected to %s, but receives nothing", s.Node, primary.Node)
 	case heldByQuery && !replays, !heldByQuery && !excused && (!s.Applying || replayHangs):

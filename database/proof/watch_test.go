@@ -16,7 +16,7 @@ func (s site) withThird(f Facts) Case {
 	c.Members = append(c.Members, "db3")
 	c.Record.Nodes["db3"] = arbiter.Node{
 		Boot: arbiter.Boot{Node: "db3"}, Knows: arbiter.Version,
-		Servers: arbiter.Servers(map[string]arbiter.Served{"db": {Life: "life", Copy: "db3", Facts: f.String()}}),
+		Servers: arbiter.Servers(map[string]arbiter.Served{"db": {RunID: "life", Copy: "db3", Facts: f.String()}}),
 	}
 	return c
 }
@@ -46,15 +46,15 @@ func TestWhyAReplicaDoesNotReplicate(t *testing.T) {
 		}, problem.Behind},
 		"down":          {func(f *Facts, _ uint64) { f.Up = false }, problem.ServerDown},
 		"being rebuilt": {func(f *Facts, _ uint64) { f.Up, f.Replication.Rebuilding = false, true }, ""},
-		"diverged":      {func(f *Facts, _ uint64) { f.Extra = true }, problem.ExtraTransactions},
+		"diverged":      {func(f *Facts, _ uint64) { f.Errant = true }, problem.ErrantTransactions},
 		"never set up":  {func(f *Facts, _ uint64) { f.NotSetUp = true }, problem.NeedsCopy},
 	} {
 		s, w := serving(), Watch{}
 		for now := time.Duration(0); now < time.Minute; now += Every {
-			f := s.Partner.Facts
+			f := s.Standby.Facts
 			f.Replication = &Replication{}
-			s.Writer.Applied++
-			row.change(&f, s.Writer.Applied)
+			s.Primary.Applied++
+			row.change(&f, s.Primary.Applied)
 			w.Note(now, s.withThird(f))
 			w.Note(now+Every/2, s.withThird(f)) // the same report again
 			got := w.Replica("db3")
@@ -67,13 +67,13 @@ func TestWhyAReplicaDoesNotReplicate(t *testing.T) {
 
 func TestAReplacementIsUnderWayOnlyForAWhile(t *testing.T) {
 	s, w := serving(), Watch{}
-	s.group.Data.Partner, s.Writer.Nominee, s.Writer.Answered = "", "db3", false
-	c := s.withThird(s.Partner.Facts)
+	s.group.Data.Standby, s.Primary.Nominee, s.Primary.Answered = "", "db3", false
+	c := s.withThird(s.Standby.Facts)
 	w.Note(0, c)
 	if _, why := w.Successor(time.Second, c); why.Code != problem.DatabaseSettling || why.What != "db3 is becoming the synchronous standby" || !w.Down(time.Second, c).IsZero() {
 		t.Errorf("at first: %+v", why)
 	}
-	if _, why := w.Successor(time.Minute, c); why.Code != problem.NoPartner {
+	if _, why := w.Successor(time.Minute, c); why.Code != problem.NoStandby {
 		t.Errorf("after a minute: %+v", why)
 	}
 }
@@ -87,9 +87,9 @@ func TestAReplicaIsExcusedOnlyForAWhile(t *testing.T) {
 	} {
 		s, w := serving(), Watch{}
 		for now := time.Duration(0); now < 10*time.Minute+time.Minute; now += Every {
-			f := s.Partner.Facts
-			s.Writer.Applied++
-			change(&f, s.Writer.Applied)
+			f := s.Standby.Facts
+			s.Primary.Applied++
+			change(&f, s.Primary.Applied)
 			w.Note(now, s.withThird(f))
 			if got := w.Replica("db3"); now < 10*time.Minute && !got.IsZero() || now > 10*time.Minute+PairingTime && got.Code != want {
 				t.Fatalf("after %v: %+v; want %q", now, got, want)
@@ -100,7 +100,7 @@ func TestAReplicaIsExcusedOnlyForAWhile(t *testing.T) {
 
 func TestAStallOutlastsOnlyAShortSilence(t *testing.T) {
 	s, w := serving(), Watch{}
-	f := s.Partner.Facts
+	f := s.Standby.Facts
 	f.Receiving = false
 	c := s.withThird(f)
 	for now := time.Duration(0); now < 3*time.Minute; now += Every {
@@ -124,15 +124,15 @@ func TestAStoppedStandbyMayStartSlowly(t *testing.T) {
 		"it was never stopped": {after: time.Second},
 	} {
 		s, w := serving(), Watch{}
-		running := s.Partner
+		running := s.Standby
 		w.Note(0, s.seen())
 		s.alone()
-		s.crash(&s.Partner)
-		s.Partner.Stopped = row.stopped
+		s.crash(&s.Standby)
+		s.Standby.Stopped = row.stopped
 		w.Note(time.Second, s.seen())
 		w.Note(time.Hour, s.seen())
-		if s.Partner.Stopped = false; row.answers {
-			s.Partner = running
+		if s.Standby.Stopped = false; row.answers {
+			s.Standby = running
 		}
 		now := time.Hour + row.after
 		w.Note(now, s.seen())

@@ -8,15 +8,15 @@ import (
 )
 
 func TestOnlyPeersGetSettings(t *testing.T) {
-	asks, stranger := pair(t, nil)
+	asks, outsider := pair(t, nil)
 	var got []string
 	if err := asks.GetSettings(t.Context(), "db1", "or/ders", &got); err != nil || !slices.Equal(got, []string{"or/ders"}) {
 		t.Errorf("a peer got %q, %v", got, err)
 	}
-	if err := stranger.GetSettings(t.Context(), "db1", "or/ders", &got); err == nil {
+	if err := outsider.GetSettings(t.Context(), "db1", "or/ders", &got); err == nil {
 		t.Error("a node of another cluster got settings")
 	}
-	if err := stranger.GetContents(t.Context(), "db1", "orders", &got); err == nil || strings.Contains(err.Error(), "too old") {
+	if err := outsider.GetContents(t.Context(), "db1", "orders", &got); err == nil || strings.Contains(err.Error(), "too old") {
 		t.Errorf("a node of another cluster asked for the contents: %v", err)
 	}
 	if _, err := asks.send(t.Context(), "db1", "settings", http.MethodGet, "/v1/unknown", nil); err == nil || !strings.Contains(err.Error(), "too old") {
@@ -25,9 +25,9 @@ func TestOnlyPeersGetSettings(t *testing.T) {
 }
 
 func TestSourceOfKeysLearnsWhoAsks(t *testing.T) {
-	asks, stranger := pair(t, nil)
+	asks, outsider := pair(t, nil)
 	var got []string
-	if err := stranger.GetKeys(t.Context(), "db1", "orders", &got); err == nil || got != nil {
+	if err := outsider.GetKeys(t.Context(), "db1", "orders", &got); err == nil || got != nil {
 		t.Errorf("a node of another cluster got %q", got)
 	}
 	if err := asks.GetKeys(t.Context(), "db1", "orders", &got); !slices.Equal(got, []string{"orders", "db2"}) {

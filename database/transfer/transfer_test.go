@@ -13,7 +13,7 @@ import (
 )
 
 // pair are two nodes of a cluster, and one of another. The first gives what send writes.
-func pair(t *testing.T, send func(to io.Writer) error) (asks, stranger *Service) {
+func pair(t *testing.T, send func(to io.Writer) error) (asks, outsider *Service) {
 	t.Helper()
 	load := func(dir, node string) *cert.TLS {
 		f, err := cert.Issue(dir, node, "127.0.0.1")
@@ -70,14 +70,14 @@ func get(t *testing.T, s *Service, group string) (string, error) {
 
 func TestACopyArrivesWhole(t *testing.T) {
 	data := strings.Repeat("0123456789abcdef", 1<<16)
-	asks, stranger := pair(t, func(to io.Writer) error { _, err := io.WriteString(to, data); return err })
+	asks, outsider := pair(t, func(to io.Writer) error { _, err := io.WriteString(to, data); return err })
 	if got, err := get(t, asks, "or/ders"); err != nil || got != data {
 		t.Errorf("%d of %d bytes came, %v", len(got), len(data), err)
 	}
 	if _, err := get(t, asks, "orders"); err == nil || !strings.Contains(err.Error(), "no such group") {
 		t.Errorf("an unknown group: %v", err)
 	}
-	if got, err := get(t, stranger, "or/ders"); err == nil {
+	if got, err := get(t, outsider, "or/ders"); err == nil {
 		t.Errorf("a stranger got %d bytes", len(got))
 	}
 }

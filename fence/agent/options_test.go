@@ -249,7 +249,7 @@ func TestEveryWorthHasItsReason(t *testing.T) {
 }
 
 // An agent that nobody has looked at may do the work, and its word alone proves nothing.
-func TestStrangerIsBelievedOnlyAfterItSwitchedOff(t *testing.T) {
+func TestAnOutsiderIsBelievedOnlyAfterItSwitchedOff(t *testing.T) {
 	power := filepath.Join(t.TempDir(), "power")
 	d := scripted(t, `case $in in *action=off) echo off >`+power+`; echo 'Success: Powered OFF'; exit 0;; esac
 grep -q off `+power+` && { echo 'Status: OFF'; exit 2; }; exit 0`)

@@ -21,8 +21,8 @@ const (
 	unexamined    = "solevip doesn't know this agent, or which states it reports as off"
 )
 
-// stranger is an agent that isn't in the table.
-var stranger = worth{doubt: unexamined, better: "an agent that docs/fencing.md lists, or another device"}
+// unknownAgent is an agent that isn't in the table.
+var unknownAgent = worth{doubt: unexamined, better: "an agent that docs/fencing.md lists, or another device"}
 
 // worths has the agents of fence-agents 4.12.1 (Debian 12) and those that came later, by their source.
 var worths = map[string]worth{
@@ -114,7 +114,7 @@ func worthOf(file []string, metadata string) worth {
 	if w := worths[metadata]; w.doubt != "" {
 		return w
 	}
-	found := stranger
+	found := unknownAgent
 	for _, name := range file {
 		w, listed := worths[name]
 		if w.doubt != "" {

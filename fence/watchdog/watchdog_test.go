@@ -231,7 +231,7 @@ func TestWhatIsNotArmed(t *testing.T) {
 }
 
 // Opening a device that can't be stopped is the last thing to do with it, so all must be known before.
-func TestOneThatCannotBeStoppedIsLookedAtFirst(t *testing.T) {
+func TestOneThatCannotBeStoppedIsInspectedFirst(t *testing.T) {
 	for name, alter := range map[string]func(m *machine){
 		"its shortest time is too long": func(m *machine) { m.least = 2 },
 		"its shortest time is unknown":  func(m *machine) { m.least = 0 },
@@ -247,7 +247,7 @@ func TestOneThatCannotBeStoppedIsLookedAtFirst(t *testing.T) {
 	}
 }
 
-func TestADeviceIsLookedAtWithoutArmingIt(t *testing.T) {
+func TestADeviceIsInspectedWithoutArmingIt(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "watchdog")
 	if err := os.WriteFile(path, nil, 0o600); err != nil {
 		t.Fatal(err)
@@ -266,7 +266,7 @@ func TestADeviceIsLookedAtWithoutArmingIt(t *testing.T) {
 		t.Run(row.name, func(t *testing.T) {
 			m := newMachine()
 			row.alter(m)
-			err := (&Watchdog{path: row.path, timeout: time.Second, driver: m}).Look()
+			err := (&Watchdog{path: row.path, timeout: time.Second, driver: m}).Inspect()
 			if (err == nil) != (row.want == "") || err != nil && !strings.Contains(err.Error(), row.want) || m.opened {
 				t.Errorf("%v, want %q; opened: %v", err, row.want, m.opened)
 			}

@@ -137,7 +137,7 @@ func TestOnIsTheSameRequestWithAnotherAction(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := plan.CanRevive(); !errors.Is(err, fence.ErrNoOn) || !strings.Contains(err.Error(), mute.Name()) || strings.Contains(err.Error(), d.Name()) {
+	if err := plan.CanPowerOn(); !errors.Is(err, fence.ErrNoOn) || !strings.Contains(err.Error(), mute.Name()) || strings.Contains(err.Error(), d.Name()) {
 		t.Errorf("got %v", err)
 	}
 	if got := strings.Join(s.got(), ", "); got != "POST /outlet/5/on, GET /outlet/5/status" {

@@ -37,11 +37,11 @@ const (
 	AuthorityKey  = "ca.key"
 )
 
-// nodeLife is the lifetime of a certificate that is signed with the key of a company's authority.
+// nodeLifetime is the lifetime of a certificate that is signed with the key of a company's authority.
 // Its start is set back a little, so that a node whose clock is behind accepts it.
 const (
-	nodeLife = 2 * 365 * 24 * time.Hour
-	backdate = time.Hour
+	nodeLifetime = 2 * 365 * 24 * time.Hour
+	backdate     = time.Hour
 )
 
 // nodeName is what a node may be called: a DNS label or a dotted name.
@@ -156,7 +156,7 @@ func sign(tmpl, ca *x509.Certificate, caKey crypto.Signer) (der []byte, key *ecd
 		if !now.Before(ca.NotAfter) {
 			return nil, nil, endOf(ca, "", false).over()
 		}
-		tmpl.NotBefore, tmpl.NotAfter = now.Add(-backdate), now.Add(min(nodeLife, ca.NotAfter.Sub(now)))
+		tmpl.NotBefore, tmpl.NotAfter = now.Add(-backdate), now.Add(min(nodeLifetime, ca.NotAfter.Sub(now)))
 	}
 	if key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader); err != nil {
 		return nil, nil, fmt.Errorf("key: %w", err)

@@ -47,7 +47,7 @@ func (d delivered) sign(name string, key crypto.Signer, changes ...func(*x509.Ce
 		key = must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 	}
 	c := must(template(pkix.Name{CommonName: name, Organization: []string{"Example Ltd"}}))
-	c.NotBefore, c.NotAfter = time.Now().Add(-backdate), time.Now().Add(nodeLife)
+	c.NotBefore, c.NotAfter = time.Now().Add(-backdate), time.Now().Add(nodeLifetime)
 	c.DNSNames = []string{name}
 	c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
 	for _, change := range changes {
@@ -61,7 +61,7 @@ func (d delivered) sign(name string, key crypto.Signer, changes ...func(*x509.Ce
 
 func asCA(c *x509.Certificate) {
 	c.IsCA, c.BasicConstraintsValid, c.KeyUsage, c.DNSNames, c.ExtKeyUsage = true, true, x509.KeyUsageCertSign, nil, nil
-	c.NotAfter = c.NotAfter.Add(nodeLife)
+	c.NotAfter = c.NotAfter.Add(nodeLifetime)
 }
 
 func endingIn(left time.Duration) func(*x509.Certificate) {

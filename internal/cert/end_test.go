@@ -180,7 +180,7 @@ func TestWhatIsOverIsNotLoaded(t *testing.T) {
 	}
 }
 
-func TestNobodyIsAskedToRenewAStrangersCertificate(t *testing.T) {
+func TestNobodyIsAskedToRenewAnOutsidersCertificate(t *testing.T) {
 	var nodes []*TLS
 	for range 2 {
 		f, err := Issue(companyIn(t), "db1")

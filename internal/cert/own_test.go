@@ -69,11 +69,11 @@ func TestAnExpiredCertificateOfAnotherClusterIsRefused(t *testing.T) {
 	dir := authorityIn(t) // it has the same name as the node's authority
 	f := must(Issue(dir, "db2"))
 	age(t, dir, "db2.crt", -day)
-	node, stranger := issued(t, authorityIn(t), "db1"), must(Load(f.CA, f.Cert, f.Key))
-	trusting := stranger.ClientFor("db1")
+	node, outsider := issued(t, authorityIn(t), "db1"), must(Load(f.CA, f.Cert, f.Key))
+	trusting := outsider.ClientFor("db1")
 	trusting.VerifyConnection = nil
 	_, _, atServer := handshake(t, trusting, node.Server, "db1")
-	_, atClient, _ := handshake(t, node.ClientFor("db2"), stranger.Server, "db2")
+	_, atClient, _ := handshake(t, node.ClientFor("db2"), outsider.Server, "db2")
 	for _, err := range []error{atServer, atClient} {
 		if err = node.Explain(err); err == nil || !strings.Contains(err.Error(), "unknown authority") {
 			t.Errorf("got %v", err)
@@ -115,7 +115,7 @@ func TestACompanysAuthorityIsNotMistakenForSolevips(t *testing.T) {
 
 func TestACompanysKeyIssuesCertificatesThatEnd(t *testing.T) {
 	x := issued(t, companyIn(t), "db1")
-	if left := time.Until(x.End().At); left < nodeLife-day || left > nodeLife {
+	if left := time.Until(x.End().At); left < nodeLifetime-day || left > nodeLifetime {
 		t.Errorf("the certificate lasts %v", left)
 	}
 }

@@ -16,8 +16,8 @@ const (
 	NodeBarred           Code = "node-barred"
 	FailbackSuspended    Code = "failback-suspended"
 	DrainStuck           Code = "drain-stuck"
-	NodeOnStandby        Code = "node-on-standby"
-	NodeUnfit            Code = "node-unfit"
+	NodeOutOfService     Code = "node-on-standby"
+	NodeIneligible       Code = "node-unfit"
 	NotPromoted          Code = "not-promoted"
 	OtherFile            Code = "other-file"
 	NoFenceDevice        Code = "no-fence-device"
@@ -28,5 +28,5 @@ const (
 	NotSetUp             Code = "database-not-set-up"
 	Detached             Code = "database-detached"
 	ServerDown           Code = "database-server-down"
-	NoPartner            Code = "database-no-partner"
+	NoStandby            Code = "database-no-partner"
 )

@@ -2,8 +2,8 @@ package problem
 
 // These are found at the port on which members ask each other for promises.
 const (
-	FailsafeNotServed Code = "failsafe-not-served"
-	HeirUnreachable   Code = "heir-unreachable"
+	FailsafeNotServed    Code = "failsafe-not-served"
+	SuccessorUnreachable Code = "heir-unreachable"
 )
 
 // These concern a group's node_port.

@@ -24,7 +24,7 @@ const (
 	ReasonAddressesUnknown    Code = "addresses-unknown"
 	ReasonOutranked           Code = "outranked"
 	ReasonMoving              Code = "moving"
-	ReasonNoHeir              Code = "no-heir"
+	ReasonNoSuccessor         Code = "no-heir"
 	ReasonLeaseRuns           Code = "lease-runs"
 	ReasonBackingOff          Code = "backing-off"
 	ReasonAsking              Code = "asking"

@@ -70,7 +70,7 @@ func LegacyFenceCauses(detail string) FenceCauses {
 // These are a beat's notes on a database server that is up and reports no life. The ledger stores
 // them, so the words must stay.
 const (
-	NoteExtra    = "it has transactions that the writer lacks"
+	NoteErrant   = "it has transactions that the writer lacks"
 	NoteDetached = "it was detached; solevip db init sets it up again"
 )
 
@@ -104,7 +104,7 @@ func AttestsFormer(detail string) bool { return strings.HasPrefix(detail, Attest
 
 // rewording pairs the stored sentences that must stay with the words in which people read them.
 var rewording = strings.NewReplacer(
-	NoteExtra, "the server has errant transactions",
+	NoteErrant, "the server has errant transactions",
 	NoteDetached, "the server was detached; solevip db init sets it up again",
 	AttestedFormer, "only the node's previous daemon: ",
 	RaftContradiction, "a voter's log entry differs from the leader's: one of the voters was restored from an older copy",

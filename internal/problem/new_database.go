@@ -3,7 +3,7 @@ package problem
 // NewPrimaryUnknown is the problem of a restored ledger, in which former was a group's primary.
 func NewPrimaryUnknown(group, former string) Problem {
 	return Problem{
-		Code: WriterUnknown,
+		Code: PrimaryUnknown,
 		What: "solevip's cluster state was restored from a backup in which " + former +
 			" was the primary, but another node may have been promoted since",
 		Remedy: "choose the node with the newest data: " + AcceptLoss(group),

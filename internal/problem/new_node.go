@@ -57,7 +57,7 @@ func NewNodeBarred(node string) Problem {
 // NewNodeOnStandby is the problem of a node that an operator took out of service.
 func NewNodeOnStandby(node, setBy string) Problem {
 	return Problem{
-		Code: NodeOnStandby, Node: node, What: node + " is out of service (set by " + setBy + ")",
+		Code: NodeOutOfService, Node: node, What: node + " is out of service (set by " + setBy + ")",
 		Remedy: "to put the node back in service", Command: Solevip("node", "online", node),
 	}
 }

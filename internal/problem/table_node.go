@@ -52,7 +52,7 @@ var nodeRows = map[Code]Row{
 	LogNotWritten:         {Severity: Warning, Until: Retry},
 	CheckStale:            {Severity: Warning, Until: HealthCheck},
 	FailsafeNotServed:     {Severity: Warning, Until: Retry},
-	HeirUnreachable:       {Severity: Warning, Until: Answer},
+	SuccessorUnreachable:  {Severity: Warning, Until: Answer},
 	MetricsNotServed:      {Severity: Warning, Until: Retry},
 	CopiesNotServed:       {Severity: Warning, Until: Retry},
 	VirtualServerNoQuorum: {Severity: Degraded, Until: HealthCheck},

@@ -8,6 +8,6 @@ type Finding struct {
 	What    string
 	Remedy  string
 	// Missing says that this node lacks something that may still come, such as a package. That is an
-	// error only on a member, and its daemon leaves it to [Item.Look].
+	// error only on a member, and its daemon leaves it to [Item.Inspect].
 	Missing bool
 }

@@ -9,7 +9,7 @@ import (
 // Each gets a context with the deadline of its [Timing], and returns within about a second of the
 // context's end, even on a dead disk.
 //
-// Only Look is believed. Start and Stop run their programs by proc.Run with the given context, so
+// Only Inspect is believed. Start and Stop run their programs by proc.Run with the given context, so
 // that proc.Stuck finds a killed program whose system call may still take effect.
 //
 // Errors and reasons are one line for people, without the item's name and without secrets.
@@ -19,11 +19,11 @@ type Item interface {
 	// Stop stops the item, and waits for that. It also undoes a start that failed or was cancelled,
 	// and does no harm to an item that is stopped.
 	Stop(ctx context.Context) error
-	// Look finds the item's state, and changes nothing. expected is Running or Stopped.
-	Look(ctx context.Context, expected State) Result
+	// Inspect finds the item's state, and changes nothing. expected is Running or Stopped.
+	Inspect(ctx context.Context, expected State) Result
 }
 
-// State is what [Item.Look] finds. The values are shown in the status.
+// State is what [Item.Inspect] finds. The values are shown in the status.
 type State string
 
 // The states of an item. The zero value means that nobody has looked yet.
@@ -42,7 +42,7 @@ const (
 	Unknown State = "unknown"
 )
 
-// Result is the answer of [Item.Look].
+// Result is the answer of [Item.Inspect].
 type Result struct {
 	State State
 	// Why explains the state. For Stopped it says how the item died, if that is known.

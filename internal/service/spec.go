@@ -54,7 +54,7 @@ type Agent struct {
 type Timing struct {
 	Start    time.Duration `json:"start"` // limits Item.Start
 	Stop     time.Duration `json:"stop"`  // limits Item.Stop
-	Look     time.Duration `json:"look"`  // limits Item.Look
+	Inspect  time.Duration `json:"look"`  // limits Item.Inspect
 	Interval time.Duration `json:"interval"`
 	Restarts int           `json:"restarts"` // within RestartWindow; one more failure hands the group over
 	// These say that the file sets no time-out for a unit, so its own counts if that is longer.
@@ -78,7 +78,7 @@ type List []Spec
 // StartTime is how long it may take to start all items, with a look before and after each.
 func (l List) StartTime() (sum time.Duration) {
 	for _, s := range l {
-		sum += s.Limits().Start + 2*s.Timing.Look
+		sum += s.Limits().Start + 2*s.Timing.Inspect
 	}
 	return sum
 }
@@ -86,7 +86,7 @@ func (l List) StartTime() (sum time.Duration) {
 // StopTime is how long it may take to stop all items, and to see each of them stopped.
 func (l List) StopTime() (sum time.Duration) {
 	for _, s := range l {
-		sum += s.Limits().Stop + s.Timing.Look
+		sum += s.Limits().Stop + s.Timing.Inspect
 	}
 	return sum
 }

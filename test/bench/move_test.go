@@ -34,10 +34,10 @@ func (c *cluster) move(f lab.Fault) (m move) {
 	return m
 }
 
-// mend brings the former holder back.
-func (c *cluster) mend(m move) {
+// fix brings the former holder back.
+func (c *cluster) fix(m move) {
 	c.b.Helper()
-	c.must(m.Fault.Mend(c.b.Context(), c.Lab, m.Holder))
+	c.must(m.Fault.Fix(c.b.Context(), c.Lab, m.Holder))
 	if !c.hasLedger() {
 		c.watch(4 * c.Advert) // the higher priority may take the addresses back
 	}
@@ -52,7 +52,7 @@ func (c *cluster) repeat(times int, f lab.Fault, each func(move)) {
 	for range times {
 		m := c.move(f)
 		each(m)
-		c.mend(m)
+		c.fix(m)
 	}
 }
 
@@ -60,13 +60,13 @@ var takeLine = regexp.MustCompile(`(?m)^time=(\S+) .* msg="[^"]*; starting (fail
 
 // decided is when the new holder had watched the silence for long enough, by its log.
 func (c *cluster) decided(m move) time.Time {
-	log, err := os.ReadFile(c.Log(m.Heir))
+	log, err := os.ReadFile(c.Log(m.Successor))
 	c.must(err)
 	for _, line := range takeLine.FindAllSubmatch(log, -1) {
 		if at, err := time.Parse(time.RFC3339, string(line[1])); err == nil && at.After(m.began) {
 			return at
 		}
 	}
-	c.b.Fatalf("the log of %s has no take", m.Heir)
+	c.b.Fatalf("the log of %s has no take", m.Successor)
 	return time.Time{}
 }

@@ -59,7 +59,7 @@ func takeOver(b *testing.B, o lab.Options, groups int) {
 		crash := what + ": crash, decision to last address"
 		m := c.move(lab.Crash)
 		noteTime(o.Program, crash, m.last.Sub(c.decided(m)))
-		c.mend(m)
+		c.fix(m)
 		m = c.move(lab.Stopped)
 		noteTime(o.Program, what+": SIGTERM to last address", m.last.Sub(m.began))
 		noteTime(kernel, crash, c.floor())

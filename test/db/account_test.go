@@ -103,11 +103,11 @@ func (b *bed) isAdmitted(login func(context.Context) error) bool {
 var ownStores = regexp.MustCompile(`^(\.solevip-.*|master\.info|mysql\.ibd|undo_\d+|#ib_.*)$`)
 
 // passwordIsPrivate looks for it in every other file, and tries it from everywhere.
-func (b *bed) passwordIsPrivate(writer, partner string) {
+func (b *bed) passwordIsPrivate(primary, standby string) {
 	b.t.Helper()
-	password := b.password(writer)
+	password := b.password(primary)
 	b.await("both servers accept the password from each other", func() bool {
-		return password != "" && b.logsInAnyhow(partner, writer, password) && b.logsInAnyhow(writer, partner, password)
+		return password != "" && b.logsInAnyhow(standby, primary, password) && b.logsInAnyhow(primary, standby, password)
 	})
 	for _, node := range b.servers {
 		if b.logsInAnyhow(toolHost, node, password) || b.logsInAnyhow("arb", node, password) {
@@ -128,44 +128,44 @@ func (b *bed) passwordIsPrivate(writer, partner string) {
 		}
 	}
 	if b.isPostgreSQL() {
-		if shown, err := b.do(partner, "SELECT password FROM solevip.account"); shown != password {
+		if shown, err := b.do(standby, "SELECT password FROM solevip.account"); shown != password {
 			b.t.Errorf("a superuser is shown another password: %v", err)
 		}
-		if _, err := b.do(writer, "SET ROLE pg_read_all_data", "SELECT password FROM solevip.account"); err == nil {
+		if _, err := b.do(primary, "SET ROLE pg_read_all_data", "SELECT password FROM solevip.account"); err == nil {
 			b.t.Error("pg_read_all_data reads the password")
 		}
 	}
 }
 
-// reconnects has the partner's replica log in again, by a restart of its server.
-func (b *bed) reconnects(writer, partner string) {
+// reconnects has the standby's replica log in again, by a restart of its server.
+func (b *bed) reconnects(primary, standby string) {
 	b.t.Helper()
-	b.stopServer(partner)
-	b.must(b.up(partner))
-	b.keepsPairing(writer)
+	b.stopServer(standby)
+	b.must(b.up(standby))
+	b.keepsPairing(primary)
 }
 
-// membersOnly also takes the partner's file away, and has it connect from another address.
-func membersOnly(b *bed, writer, partner string) {
-	b.passwordIsPrivate(writer, partner)
-	to, _ := lab.NodeNamed(writer)
-	_, err := b.RunOn(b.t.Context(), partner, "sh", "-c", `set -- $(ip -o route get "$0"); ip address add 10.77.0.77/32 dev $3 && ip route add "$0" dev $3 src 10.77.0.77`, to.Addr.String())
+// membersOnly also takes the standby's file away, and has it connect from another address.
+func membersOnly(b *bed, primary, standby string) {
+	b.passwordIsPrivate(primary, standby)
+	to, _ := lab.NodeNamed(primary)
+	_, err := b.RunOn(b.t.Context(), standby, "sh", "-c", `set -- $(ip -o route get "$0"); ip address add 10.77.0.77/32 dev $3 && ip route add "$0" dev $3 src 10.77.0.77`, to.Addr.String())
 	b.must(err)
-	b.must(os.Remove(b.file(partner, accountFile)))
-	b.reconnects(writer, partner)
-	b.passwordIsPrivate(writer, partner)
-	b.failsOver(writer, partner)
+	b.must(os.Remove(b.file(standby, accountFile)))
+	b.reconnects(primary, standby)
+	b.passwordIsPrivate(primary, standby)
+	b.failsOver(primary, standby)
 }
 
 // passwordIsReplaced runs db init on a pair that release 0.2.0 set up.
-func passwordIsReplaced(b *bed, writer, partner string) {
-	old, err := b.do(writer, "SELECT password FROM solevip.account")
+func passwordIsReplaced(b *bed, primary, standby string) {
+	old, err := b.do(primary, "SELECT password FROM solevip.account")
 	b.must(err)
-	writer, partner = b.stopAndUpgrade(writer, partner)
-	b.tells(writer, "the replication password is in the table")
-	epoch := b.epoch(writer)
-	b.succeeds(writer, "db", "init", group, "--yes")
-	b.passwordIsPrivate(writer, partner)
+	primary, standby = b.stopAndUpgrade(primary, standby)
+	b.tells(primary, "the replication password is in the table")
+	epoch := b.epoch(primary)
+	b.succeeds(primary, "db", "init", group, "--yes")
+	b.passwordIsPrivate(primary, standby)
 	for _, node := range b.servers {
 		b.await("the former password is void on "+node, func() bool {
 			return !b.logsInAnyhow(toolHost, node, old) && !b.logsInAnyhow(lab.Other(node), node, old)
@@ -175,23 +175,23 @@ func passwordIsReplaced(b *bed, writer, partner string) {
 			return !strings.Contains(out, "database-replication-account")
 		})
 	}
-	b.keepsPairing(writer)
-	b.sameEpoch(writer, epoch)
-	b.reconnects(writer, partner)
-	b.failsOver(writer, partner)
+	b.keepsPairing(primary)
+	b.sameEpoch(primary, epoch)
+	b.reconnects(primary, standby)
+	b.failsOver(primary, standby)
 }
 
 // narrowedPasswordIsReplaced begins with an account that a DBA has limited to one network.
-func narrowedPasswordIsReplaced(b *bed, writer, partner string) {
+func narrowedPasswordIsReplaced(b *bed, primary, standby string) {
 	if b.isPostgreSQL() {
 		for _, node := range b.servers {
 			b.shell("", `sed -i 's#solevip_replica  *all #solevip_replica 10.0.0.0/8 #' "$0"; grep -q 10.0.0.0/8 "$0"`, b.file(node, "data", "pg_hba.conf"))
 			b.mustDo(node, "SELECT pg_reload_conf()")
 		}
 	} else {
-		b.mustDo(writer, "RENAME USER solevip_replica@'%' TO solevip_replica@'10.%'")
+		b.mustDo(primary, "RENAME USER solevip_replica@'%' TO solevip_replica@'10.%'")
 	}
-	passwordIsReplaced(b, writer, partner)
+	passwordIsReplaced(b, primary, standby)
 }
 
 // demandsTLS has servers that refuse plain connections, and members that verify them.
@@ -231,14 +231,14 @@ func (demandsTLS) prepare(b *bed) error {
 	return nil
 }
 
-func onlyWithTLS(b *bed, writer, partner string) {
-	if b.logsIn(partner, writer, b.password(writer), false) {
+func onlyWithTLS(b *bed, primary, standby string) {
+	if b.logsIn(standby, primary, b.password(primary), false) {
 		b.t.Error("a member logs in without TLS")
 	}
-	if b.logsIn(partner, writer, b.password(writer), true) == b.isPostgreSQL() {
+	if b.logsIn(standby, primary, b.password(primary), true) == b.isPostgreSQL() {
 		b.t.Error("a member needs a certificate exactly where the operator's rules ask for one")
 	}
-	b.failsOver(writer, partner)
+	b.failsOver(primary, standby)
 }
 
 func TestAccount(t *testing.T) {

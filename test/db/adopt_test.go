@@ -25,30 +25,30 @@ func (a adopting) settings(e engine) string {
 const countDrift = "SELECT count(*) FROM shop.drift"
 
 func (a adopting) pair(b *bed) error {
-	writer, replica := members[0], members[1]
+	primary, replica := members[0], members[1]
 	b.must(b.startServers())
 	b.say(replica, copyByHand)
-	b.insist(writer, []string{"CREATE TABLE shop.drift (id int)", "INSERT INTO shop.drift VALUES (1), (2), (3)"})
+	b.insist(primary, []string{"CREATE TABLE shop.drift (id int)", "INSERT INTO shop.drift VALUES (1), (2), (3)"})
 	b.await("replication by hand works", func() bool { n, _ := b.do(replica, countDrift); return n == "3" })
-	b.drift(writer, replica)
+	b.drift(primary, replica)
 	if n, err := b.do(replica, countDrift); n != "0" {
 		b.t.Fatalf("the replica has not drifted: %s rows, %v", n, err)
 	}
 	b.must(b.initFirst())
-	b.saysNo(writer, replica, "with a copy that solevip neither made nor compared")
+	b.saysNo(primary, replica, "with a copy that solevip neither made nor compared")
 	return b.command(replica, slices.Concat([]string{"db", "init", group, "--yes"}, a.flags)...)
 }
 
 // drift removes rows from a replica, and no log shows it. A standby takes no statement, so its file
 // is damaged.
-func (b *bed) drift(writer, replica string) {
+func (b *bed) drift(primary, replica string) {
 	b.t.Helper()
 	if _, is := b.engine.(postgreSQL); !is {
 		b.insist(replica, []string{"SET sql_log_bin = 0", "DELETE FROM shop.drift"})
 		return
 	}
 	// After this checkpoint no record of the log brings the table's page back.
-	file, err := b.do(writer, "VACUUM FREEZE shop.drift", "CHECKPOINT", "CREATE TABLE shop.later ()", "SELECT pg_relation_filepath('shop.drift')")
+	file, err := b.do(primary, "VACUUM FREEZE shop.drift", "CHECKPOINT", "CREATE TABLE shop.later ()", "SELECT pg_relation_filepath('shop.drift')")
 	b.must(err)
 	b.insist(replica, []string{"SELECT count(*) FROM shop.later", "CHECKPOINT"})
 	b.stopServer(replica)
@@ -72,11 +72,11 @@ func TestInitBesideReplication(t *testing.T) {
 		{"makes a copy", nil, "3", onMariaDB},
 		{"keeps the data if told so", []string{"--keep-data"}, "0", 0},
 	} {
-		s := scenario{name: "db init beside replication by hand " + tt.name, befall: func(b *bed, _, partner string) {
-			b.switchover(partner)
-			b.takenBy(partner)
-			if n, err := b.do(partner, countDrift); n != tt.rows {
-				b.t.Errorf("%s has %s rows of the table that had drifted, want %s; %v", partner, n, tt.rows, err)
+		s := scenario{name: "db init beside replication by hand " + tt.name, befall: func(b *bed, _, standby string) {
+			b.switchover(standby)
+			b.takenBy(standby)
+			if n, err := b.do(standby, countDrift); n != tt.rows {
+				b.t.Errorf("%s has %s rows of the table that had drifted, want %s; %v", standby, n, tt.rows, err)
 			}
 		}}
 		playOn(t, onAll, tt.short, adopting{flags: tt.flags}, s)

@@ -67,7 +67,7 @@ func TestApplications(t *testing.T) {
 			b := newMachines(t, by, o)
 			b.must(by.pair(b))
 			b.must(by.paired(b))
-			all := b.startAllApps(b.appSite(o.kind(), b.writer()), by.written)
+			all := b.startAllApps(b.appSite(o.kind(), b.primaryNode()), by.written)
 			for _, fault := range applicationFaults {
 				for range fault.rounds {
 					b.playForApps(fault, all)
@@ -127,7 +127,7 @@ func (b *bed) startAllApps(site apps.Site, written initOutput) []*apps.App {
 // return would release the clients.
 func (b *bed) playForApps(fault applicationFault, all []*apps.App) {
 	b.awaitApps(all)
-	primary := b.writer()
+	primary := b.primaryNode()
 	next := lab.Other(primary)
 	b.from = now()
 	fault.begin(b, primary)

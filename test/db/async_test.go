@@ -44,7 +44,7 @@ func TestAnAsynchronousMemberWarnsOfASiteThatIsCutOff(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	b := newBed(t, withAsyncOnEtcd{}, options{third: true, postgresql: true})
-	primary := b.writer()
+	primary := b.primaryNode()
 	b.load.end()
 	b.must(b.by.paired(b))
 	for _, node := range members {
@@ -92,7 +92,7 @@ func asyncLosesPackets(b *bed, primary, standby string) {
 func asyncIsRefused(b *bed, primary string) {
 	b.tells(primary, "no (async by configuration)")
 	if !b.member(third).Async || b.member(primary).Async {
-		b.t.Errorf("the JSON has: %v", b.standing("arb"))
+		b.t.Errorf("the JSON has: %v", b.memberState("arb"))
 	}
 	for _, force := range []string{"--force", "--force=false"} {
 		b.refusesAlike(primary, "(?s)asynchronous by configuration.*accept-loss", "switchover", group, "--to", third, force)
@@ -115,7 +115,7 @@ func asyncIsCutOff(b *bed, primary, standby string) {
 		b.t.Errorf("the readers' epoch is %d, before: %d", after, readers)
 	}
 	b.prints(primary, []string{"switchover", group}, standby)
-	b.await(primary+" is the standby", func() bool { return b.member(primary).Complete && b.standing(standby).Partner == primary })
+	b.await(primary+" is the standby", func() bool { return b.member(primary).Complete && b.memberState(standby).Standby == primary })
 	b.prints(primary, []string{"switchover", group}, primary)
 	b.whole()
 	b.catchesUp(primary, third)
@@ -130,7 +130,7 @@ func asyncIsPromoted(b *bed, primary, standby string) {
 	b.heartbeats(primary, 5)
 	s, err := b.Status(b.t.Context(), primary)
 	b.must(err)
-	if g := lab.GroupOf(s); g.Database.Partner != "" || g.Database.Spare != "" || strings.Contains(g.Verdict.Cause.What, third) {
+	if g := lab.GroupOf(s); g.Database.Standby != "" || g.Database.Spare != "" || strings.Contains(g.Verdict.Cause.What, third) {
 		b.t.Fatalf("the status counts on %s: %+v", third, g)
 	}
 	b.must(b.Cut(lab.Between("client", primary)...))
@@ -148,13 +148,13 @@ func asyncIsPromoted(b *bed, primary, standby string) {
 	b.must(b.PowerOn(primary))
 	b.rebuild(primary)
 	b.switchover(standby)
-	b.await(primary+" is the standby", func() bool { return b.standing(standby).Partner == primary })
+	b.await(primary+" is the standby", func() bool { return b.memberState(standby).Standby == primary })
 	b.catchesUp(standby, third)
 }
 
 func standbyIsListed(b *bed, primary, standby string) {
 	b.reconfigure("async: [db3]", "async: ["+standby+"]")
-	b.await(third+" is the standby", func() bool { return b.standing(primary).Partner == third })
+	b.await(third+" is the standby", func() bool { return b.memberState(primary).Standby == third })
 	b.readersAreOn(third)
 	b.reconfigure("async: ["+standby+"]", "async: ["+primary+"]")
 	b.stays(primary, "although it is listed")

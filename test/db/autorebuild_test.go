@@ -68,7 +68,7 @@ func logIsMissingTwice(b *bed, former, primary string) {
 	b.rejoins(former, primary)
 
 	b.must(b.PowerOff(former))
-	b.unpaired(primary, "while its standby is off")
+	b.withoutStandby(primary, "while its standby is off")
 	staysAway()
 	b.tells(former, "must first be deleted")
 	b.heartbeats(primary, 5)
@@ -95,7 +95,7 @@ func onlyCopyMissesLog(b *bed, primary, standby string) {
 	b.tells(standby, string(problem.OnlyCopy))
 	b.heartbeats(primary, 2)
 	b.must(b.PowerOff(standby))
-	b.unpaired(primary, "while its standby is off")
+	b.withoutStandby(primary, "while its standby is off")
 	b.insist(primary, []string{"CREATE TABLE shop.a (id INT PRIMARY KEY)", "CREATE TABLE shop.b (id INT PRIMARY KEY)"})
 	b.more(300)
 	needed := b.newestBinaryLog(primary)

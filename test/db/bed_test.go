@@ -370,8 +370,8 @@ func (b *bed) up(nodes ...string) error {
 	return nil
 }
 
-// writer is the server that takes writes, and waits until there is one.
-func (b *bed) writer() (node string) {
+// primaryNode is the server that takes writes, and waits until there is one.
+func (b *bed) primaryNode() (node string) {
 	b.t.Helper()
 	b.await("a server takes writes", func() bool {
 		for _, n := range b.servers {

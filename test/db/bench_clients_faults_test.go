@@ -119,7 +119,7 @@ func (c *clientBed) rounds(name string, n int, routes []apps.Route, play func([]
 			}
 		}
 		c.awaitApps(all)
-		primary, times := c.writer(), roundTimes{}
+		primary, times := c.primaryNode(), roundTimes{}
 		time.Sleep(c.spread * time.Duration(2*i+1) / time.Duration(2*n))
 		play(all, primary, times)
 		c.hasRowsOf(lab.Other(primary), all)

@@ -127,7 +127,7 @@ func newClientBed(t testing.TB, by manager, o options) *clientBed {
 	}
 	b.must(by.pair(b))
 	b.must(by.paired(b))
-	c := &clientBed{bed: b, site: b.appSite(o.kind(), b.writer())}
+	c := &clientBed{bed: b, site: b.appSite(o.kind(), b.primaryNode())}
 	switch by := by.(type) {
 	case *fromInit:
 		c.spread = ttl / 4

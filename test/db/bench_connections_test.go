@@ -37,7 +37,7 @@ frontend idle
 func (c *clientBed) connectionCost() {
 	b := c.bed
 	b.whole()
-	primary := b.writer()
+	primary := b.primaryNode()
 	haproxy, err := postgres.HAProxy()
 	b.must(err)
 	b.must(os.WriteFile(b.file(primary, "idle.cfg"), fmt.Appendf(nil, idleServer, idleConnections+10, idlePort), 0o644))

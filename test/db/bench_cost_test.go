@@ -20,8 +20,8 @@ func (c *column) commits(b *bed) {
 	o.size = 0 // the counted writes don't touch those data
 	bare := newBed(b.t, byHand{}, o)
 	ours, theirs, ratios := paces(b, bare, len(measuringClients), cmp.Or(*benchRounds, 15), 500*time.Millisecond)
-	b.mustWaitForPartner()
-	bare.mustWaitForPartner()
+	b.mustWaitForStandby()
+	bare.mustWaitForStandby()
 	ratio := figures.Percentile(ratios, 50)
 	c.note("commits a second: with solevip", figures.Number(figures.Percentile(ours, 50)))
 	c.note("commits a second: the bare pair", figures.Number(figures.Percentile(theirs, 50)))
@@ -29,12 +29,12 @@ func (c *column) commits(b *bed) {
 	c.note("commits a second: ratio, middle half of the rounds", fmt.Sprintf("%.2f to %.2f", figures.Percentile(ratios, 25), figures.Percentile(ratios, 75)))
 }
 
-// mustWaitForPartner checks that the commits that were counted are synchronous. It leaves the partner off.
-func (b *bed) mustWaitForPartner() {
+// mustWaitForStandby checks that the commits that were counted are synchronous. It leaves the standby off.
+func (b *bed) mustWaitForStandby() {
 	db := b.throughAddress()
 	defer db.Close()
 	b.must(db.PingContext(b.t.Context()))
-	b.must(b.PowerOff(lab.Other(b.writer())))
+	b.must(b.PowerOff(lab.Other(b.primaryNode())))
 	ctx, cancel := context.WithTimeout(b.t.Context(), 300*time.Millisecond)
 	defer cancel()
 	if _, err := db.ExecContext(ctx, paceStatement); err == nil {

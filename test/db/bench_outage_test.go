@@ -29,7 +29,7 @@ type span string
 const (
 	noWrite        span = "no write"       // the longest time between two writes of any clients
 	slowestClient  span = "slowest client" // the longest time between two writes of one client
-	noPartner      span = "without a standby"
+	noStandby      span = "without a standby"
 	leaseWait      span = "the lease's wait"
 	fenceTime      span = "the fence"
 	afterFence     span = "the rest"
@@ -54,44 +54,44 @@ type fault struct {
 	name    string
 	inflict befall
 	// before and after are not measured. Both may be nil.
-	before, after func(b *bed, writer string)
+	before, after func(b *bed, primary string)
 	// spread is the time over which the rounds' beginnings are spread. Otherwise each fault would come
 	// just after the beat that ended the wait for the pair.
 	spread time.Duration
 	// explain adds what solevip knows, when the clients write again.
-	explain func(b *bed, partner string, gap lab.Outage, s sample)
+	explain func(b *bed, standby string, gap lab.Outage, s sample)
 	planned bool
 	// total adds up all pauses of a round, where other faults count the longest.
 	total bool
 }
 
 var (
-	plannedMove = fault{name: "switchover", planned: true, explain: (*bed).splitMove, inflict: func(b *bed, writer, partner string) {
-		b.by.(operator).switchover(b, writer, partner)
+	plannedMove = fault{name: "switchover", planned: true, explain: (*bed).splitMove, inflict: func(b *bed, primary, standby string) {
+		b.by.(operator).switchover(b, primary, standby)
 	}}
-	serverKilled = fault{name: "killed", spread: time.Second, explain: (*bed).splitMove, inflict: func(b *bed, writer, _ string) {
-		b.signalServer(writer, syscall.SIGKILL)
+	serverKilled = fault{name: "killed", spread: time.Second, explain: (*bed).splitMove, inflict: func(b *bed, primary, _ string) {
+		b.signalServer(primary, syscall.SIGKILL)
 	}}
-	serverHangs = fault{name: "hangs", spread: time.Second, inflict: func(b *bed, writer, _ string) {
-		b.signalServer(writer, syscall.SIGSTOP)
-	}, after: func(b *bed, writer string) {
+	serverHangs = fault{name: "hangs", spread: time.Second, inflict: func(b *bed, primary, _ string) {
+		b.signalServer(primary, syscall.SIGSTOP)
+	}, after: func(b *bed, primary string) {
 		if b.Program != lab.Solevip { // Patroni leaves the server hanging
-			b.must(b.PowerOff(writer))
+			b.must(b.PowerOff(primary))
 		}
 	}}
-	machineCrashes = fault{name: "crash", spread: ttl / 4, explain: (*bed).splitCrash, inflict: func(b *bed, writer, _ string) {
-		b.must(b.PowerOff(writer))
+	machineCrashes = fault{name: "crash", spread: ttl / 4, explain: (*bed).splitCrash, inflict: func(b *bed, primary, _ string) {
+		b.must(b.PowerOff(primary))
 	}}
-	writerIsolated = fault{name: "isolated", spread: ttl / 4, inflict: func(b *bed, writer, _ string) {
-		b.must(b.Cut(b.FromPeers(writer)...))
+	primaryIsolated = fault{name: "isolated", spread: ttl / 4, inflict: func(b *bed, primary, _ string) {
+		b.must(b.Cut(b.FromPeers(primary)...))
 	}}
-	partnerCrashes = fault{name: "partner", spread: time.Second, inflict: func(b *bed, _, partner string) {
-		b.must(b.PowerOff(partner))
+	standbyCrashes = fault{name: "partner", spread: time.Second, inflict: func(b *bed, _, standby string) {
+		b.must(b.PowerOff(standby))
 	}}
-	linkThenPower = fault{name: "link", spread: ttl / 4, inflict: func(b *bed, writer, partner string) {
-		b.must(b.Cut(lab.Between(writer, partner)...))
+	linkThenPower = fault{name: "link", spread: ttl / 4, inflict: func(b *bed, primary, standby string) {
+		b.must(b.Cut(lab.Between(primary, standby)...))
 		time.Sleep(3 * time.Second)
-		b.must(b.PowerOff(writer))
+		b.must(b.PowerOff(primary))
 		b.must(b.Heal())
 	}}
 )
@@ -128,15 +128,15 @@ func (b *bed) measure(f fault, rounds int) samples {
 }
 
 func (b *bed) measureOnce(f fault) sample {
-	writer := b.allWrite()
-	partner, s := lab.Other(writer), sample{}
+	primary := b.allWrite()
+	standby, s := lab.Other(primary), sample{}
 	b.from = now()
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	if f.planned && b.Program == lab.Solevip {
-		watching.Go(func() { s[noPartner] = b.timeAlone(partner) })
+		watching.Go(func() { s[noStandby] = b.timeAlone(standby) })
 	}
-	f.inflict(b, writer, partner)
+	f.inflict(b, primary, standby)
 	watching.Wait() // a stall while the partner joins counts, too
 	b.allWrite()
 	gap, slowest := gaps(b.ackedSince(b.from), b.from, now())
@@ -149,10 +149,10 @@ func (b *bed) measureOnce(f fault) sample {
 		}
 	}
 	if f.explain != nil && b.Program == lab.Solevip {
-		f.explain(b, partner, gap, s)
+		f.explain(b, standby, gap, s)
 	}
 	if f.after != nil {
-		f.after(b, writer)
+		f.after(b, primary)
 	}
 	return s
 }
@@ -175,18 +175,18 @@ func gaps(acks []ack, from, to time.Time) (all lab.Outage, slowest time.Duration
 }
 
 // allWrite waits until each client has made some more writes, and returns who took the last.
-func (b *bed) allWrite() (writer string) {
+func (b *bed) allWrite() (primary string) {
 	from := now()
 	b.await("each client writes", func() bool {
 		acks, writing := b.ackedSince(from), 0
 		for _, own := range byClient(acks) {
 			if len(own) >= 5 {
-				writing, writer = writing+1, acks[len(acks)-1].server
+				writing, primary = writing+1, acks[len(acks)-1].server
 			}
 		}
 		return writing == len(measuringClients)
 	})
-	return writer
+	return primary
 }
 
 // timeAlone is the time from the first write that a node acknowledges until its copy of the ledger
@@ -201,7 +201,7 @@ func (b *bed) timeAlone(node string) time.Duration {
 		}
 		s, err := daemon.Status(b.t.Context())
 		switch d := lab.GroupOf(s).Database; {
-		case err != nil || d == nil || d.Writer != node || d.Partner == "":
+		case err != nil || d == nil || d.Primary != node || d.Standby == "":
 			alone = true
 			time.Sleep(10 * time.Millisecond)
 		case alone:

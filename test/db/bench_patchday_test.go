@@ -63,7 +63,7 @@ func (b *bed) stopAsUnit(node string) {
 	b.await("the primary commits without "+node, func() bool { // under systemd, db leave waits for this
 		s, err := api.NewClient(b.RunDir(node)).Status(b.t.Context())
 		d := lab.GroupOf(s).Database
-		return err == nil && d != nil && d.Server.Stopped && d.Partner == "" && !d.Synchronous
+		return err == nil && d != nil && d.Server.Stopped && d.Standby == "" && !d.Synchronous
 	})
 	b.stopServer(node)
 	b.must(os.WriteFile(note+".stopped", nil, 0o644))

@@ -62,10 +62,10 @@ var patroniBeds = []struct {
 }{
 	{"tight", tightPatroni, []series{{plannedMove, 3}, {serverKilled, 3}, {patchDay, 3}}},
 	{"defaults", defaultPatroni, []series{{plannedMove, 1}, {serverKilled, 1}, {linkThenPower, 1}}},
-	{"defaults", defaultPatroni, []series{{partnerCrashes, 1}, {writerIsolated, 1}}},
+	{"defaults", defaultPatroni, []series{{standbyCrashes, 1}, {primaryIsolated, 1}}},
 	{"defaults", defaultPatroni, []series{{machineCrashes, 1}, {serverHangs, 1}}},
 	{"tight", tightPatroni, []series{{machineCrashes, 2}, {linkThenPower, 1}}},
-	{"tight", tightPatroni, []series{{partnerCrashes, 1}, {serverHangs, 1}, {writerIsolated, 1}}},
+	{"tight", tightPatroni, []series{{standbyCrashes, 1}, {serverHangs, 1}, {primaryIsolated, 1}}},
 }
 
 // measurePatroni has sub-benchmarks that only choose what is played.
@@ -148,8 +148,8 @@ var compared = []struct {
 	{"the primary's server hangs", serverHangs, 0, math.MaxInt, 50},
 	{"the primary's power is cut", machineCrashes, 0, 1, 50},
 	{"the old primary returns, and must take over again", machineCrashes, 1, 2, 50},
-	{"the primary is cut off, its clients still connected", writerIsolated, 0, math.MaxInt, 50},
-	{"the standby's power is cut", partnerCrashes, 0, math.MaxInt, 50},
+	{"the primary is cut off, its clients still connected", primaryIsolated, 0, math.MaxInt, 50},
+	{"the standby's power is cut", standbyCrashes, 0, math.MaxInt, 50},
 	{"the link is cut, and 3 s later the primary's power", linkThenPower, 0, math.MaxInt, 50},
 }
 
@@ -174,7 +174,7 @@ func (c *comparison) table(goals *column) figures.Table {
 		}
 		switch {
 		case ours == 0 || tight == 0:
-		case s.name == partnerCrashes.name:
+		case s.name == standbyCrashes.name:
 			t.Set(s.row, toTight, figures.Number(ours/tight)+", set by alone_after")
 		default:
 			t.Set(s.row, toTight, figures.Judged(figures.Number(ours/tight), ours/tight <= goal))

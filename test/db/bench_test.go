@@ -73,7 +73,7 @@ func (c *column) measure() {
 	c.play(serverHangs, 3, c.outages("the server hangs", 5*time.Second))
 	c.play(machineCrashes, 3, c.crashes)
 	if c.o.postgresql {
-		for _, f := range []fault{writerIsolated, partnerCrashes, linkThenPower} { // for the comparison with Patroni
+		for _, f := range []fault{primaryIsolated, standbyCrashes, linkThenPower} { // for the comparison with Patroni
 			c.play(f, 1, func(samples) {})
 		}
 		c.part("pgbouncer", c.pooledSwitchovers)
@@ -187,8 +187,8 @@ func (c *column) switchovers(all samples) {
 	c.stages("planned switchover", all)
 	c.below("planned switchover: slowest client, median", medianGoal, all.median(slowestClient), median)
 	c.below("planned switchover: slowest client, longest", "< 1 s", slices.Max(all[slowestClient]), time.Second)
-	c.below("without a standby after it: median", aloneGoal, all.median(noPartner), alone)
-	c.below("without a standby after it: longest", aloneGoal, figures.Percentile(all[noPartner], 100), alone)
+	c.below("without a standby after it: median", aloneGoal, all.median(noStandby), alone)
+	c.below("without a standby after it: longest", aloneGoal, figures.Percentile(all[noStandby], 100), alone)
 }
 
 // stages notes what the outage of a move is made of. These medians need not add up.
@@ -229,7 +229,7 @@ func (c *column) replacements(b *bed) {
 			inflict: func(b *bed, primary, _ string) {
 				inflict(standby)
 				time.Sleep(2 * time.Second)
-				b.await(spare+" may take over", func() bool { return mayTakeOver(b.standing(primary), spare) })
+				b.await(spare+" may take over", func() bool { return mayTakeOver(b.memberState(primary), spare) })
 			},
 			after: func(*bed, string) { undo(standby) },
 		}, 3)[noWrite])

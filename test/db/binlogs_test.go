@@ -88,17 +88,17 @@ func (a *binlogArchive) directories() []string {
 	return slices.Clone(a.dirs)
 }
 
-func (a *binlogArchive) flush(b *bed, writer string) {
+func (a *binlogArchive) flush(b *bed, primary string) {
 	b.t.Helper()
-	b.insist(writer, b.engine.say(rotateLog))
-	next := b.newestBinaryLog(writer)
+	b.insist(primary, b.engine.say(rotateLog))
+	next := b.newestBinaryLog(primary)
 	head := func(dir string) []byte {
 		text, _ := os.ReadFile(filepath.Join(dir, next))
 		return text[:min(13, len(text))]
 	}
-	b.await("the archive has reached "+next+" of "+writer, func() bool {
+	b.await("the archive has reached "+next+" of "+primary, func() bool {
 		dirs := a.directories()
-		return len(dirs) > 0 && bytes.Equal(head(dirs[len(dirs)-1]), head(b.file(writer, "data")))
+		return len(dirs) > 0 && bytes.Equal(head(dirs[len(dirs)-1]), head(b.file(primary, "data")))
 	})
 }
 
@@ -225,7 +225,7 @@ func (m mySQL) backupTools() backupTools {
 // start first purges the logs from before db init enabled GTIDs. The reader begins with the oldest
 // log, and the server refuses to send transactions without a GTID.
 func (m *mySQLBackup) start(b *bed) {
-	primary := b.writer()
+	primary := b.primaryNode()
 	b.insist(primary, []string{"PURGE BINARY LOGS TO '" + b.newestBinaryLog(primary) + "'"})
 	m.binlogArchive.start(b)
 }

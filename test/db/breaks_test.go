@@ -10,66 +10,66 @@ import (
 
 // breakLog makes the next rotation of the binary log fail, and returns how to mend that. The server
 // then goes on without a log until it is restarted.
-func (b *bed) breakLog(writer string) (mend func()) {
+func (b *bed) breakLog(primary string) (fix func()) {
 	b.t.Helper()
 	if b.production != nil {
 		b.production.logHasGap = true
 	}
-	b.say(writer, tolerateLogErrors)
-	inTheWay := b.file(writer, "data", "binlog.~rec~") // where the server notes the file that it is about to make
+	b.say(primary, tolerateLogErrors)
+	inTheWay := b.file(primary, "data", "binlog.~rec~") // where the server notes the file that it is about to make
 	b.must(os.MkdirAll(inTheWay+"/full", 0o755))
-	if _, err := b.do(writer, b.engine.say(rotateLog)...); err == nil {
+	if _, err := b.do(primary, b.engine.say(rotateLog)...); err == nil {
 		b.t.Fatal("the binary log was rotated")
 	}
 	return func() { b.must(os.RemoveAll(inTheWay)) }
 }
 
-// logIsSwitchedOff leaves writes out of the log, so the partner needs a new copy even when the log
+// logIsSwitchedOff leaves writes out of the log, so the standby needs a new copy even when the log
 // works again.
-func logIsSwitchedOff(b *bed, writer, partner string) {
-	b.breakLog(writer)()
-	b.saysNo(writer, partner, "from a writer without a log")
-	b.unpaired(writer, "without a log")
-	b.noSwitchover(writer, partner, "from a writer without a log")
-	b.stopServer(writer) // solevip starts it again
-	b.stays(writer, "after its restart")
-	b.needsCopy(writer, partner, "although the log has a gap")
+func logIsSwitchedOff(b *bed, primary, standby string) {
+	b.breakLog(primary)()
+	b.saysNo(primary, standby, "from a writer without a log")
+	b.withoutStandby(primary, "without a log")
+	b.noSwitchover(primary, standby, "from a writer without a log")
+	b.stopServer(primary) // solevip starts it again
+	b.stays(primary, "after its restart")
+	b.needsCopy(primary, standby, "although the log has a gap")
 }
 
-// needsCopy checks that a replica is no partner before it got a new copy, and a complete one after.
-func (b *bed) needsCopy(writer, partner, when string) {
+// needsCopy checks that a replica is no standby before it got a new copy, and a complete one after.
+func (b *bed) needsCopy(primary, standby, when string) {
 	b.t.Helper()
-	b.heartbeats(writer, b.often(0, 5)) // time to pair
-	b.saysNo(writer, partner, when)
-	b.rebuild(partner)
+	b.heartbeats(primary, b.often(0, 5)) // time to pair
+	b.saysNo(primary, standby, when)
+	b.rebuild(standby)
 	b.must(b.by.paired(b))
-	b.switchover(partner)
-	b.takenBy(partner)
+	b.switchover(standby)
+	b.takenBy(standby)
 }
 
-func filterOnPartner(b *bed, writer, partner string) {
-	b.insist(partner, b.engine.say(filterOn))
-	b.saysNo(writer, partner, "with a filter")
-	b.unpaired(writer, "with a filter")
-	b.noSwitchover(writer, partner, "to a partner with a filter")
-	b.stays(writer, "with a filter on the partner")
-	b.insist(partner, b.engine.say(filterOff))
-	b.needsCopy(writer, partner, "although its filter left rows out")
+func filterOnStandby(b *bed, primary, standby string) {
+	b.insist(standby, b.engine.say(filterOn))
+	b.saysNo(primary, standby, "with a filter")
+	b.withoutStandby(primary, "with a filter")
+	b.noSwitchover(primary, standby, "to a partner with a filter")
+	b.stays(primary, "with a filter on the partner")
+	b.insist(standby, b.engine.say(filterOff))
+	b.needsCopy(primary, standby, "although its filter left rows out")
 }
 
 // filterWhileNeverAlone ends the partnership, and not the wait.
-func filterWhileNeverAlone(b *bed, writer, partner string) {
-	b.insist(partner, b.engine.say(filterOn))
-	b.unpaired(writer, "with a filter")
-	b.must(b.PowerOff(partner))
+func filterWhileNeverAlone(b *bed, primary, standby string) {
+	b.insist(standby, b.engine.say(filterOn))
+	b.withoutStandby(primary, "with a filter")
+	b.must(b.PowerOff(standby))
 	time.Sleep(time.Second) // what was acknowledged before arrives
 	b.still(3*ttl, "with never alone, and alone")
-	b.must(b.PowerOn(partner))
+	b.must(b.PowerOn(standby))
 	// MySQL can't be copied while commits wait.
 	b.reconfigure("alone_after: never", "alone_after: 5s")
 	b.never = false
-	b.stays(writer, "when it may go on alone")
-	b.needsCopy(writer, partner, "although its filter left rows out")
+	b.stays(primary, "when it may go on alone")
+	b.needsCopy(primary, standby, "although its filter left rows out")
 }
 
 // reconfigure changes the file that all machines share, and reloads their daemons.
@@ -88,41 +88,41 @@ func (b *bed) editFile(from, to string) {
 	b.must(os.WriteFile(b.ConfigFile(), []byte(strings.Replace(string(text), from, to, 1)), 0o600))
 }
 
-// syncIsSwitchedOff does that on each server in turn. Either solevip mends it, or the partner may not
+// syncIsSwitchedOff does that on each server in turn. Either solevip mends it, or the standby may not
 // take over while it lasts. No write is missed, so no new copy is needed.
-func syncIsSwitchedOff(b *bed, writer, partner string) {
-	for _, node := range []string{writer, partner} {
+func syncIsSwitchedOff(b *bed, primary, standby string) {
+	for _, node := range []string{primary, standby} {
 		b.say(node, syncOff)
-		b.heartbeats(writer, 2)
-		if b.saysYes(partner) && b.say(node, synced) != "1" {
-			b.t.Errorf("%s may take over although %s doesn't sync", partner, node)
+		b.heartbeats(primary, 2)
+		if b.saysYes(standby) && b.say(node, synced) != "1" {
+			b.t.Errorf("%s may take over although %s doesn't sync", standby, node)
 		}
-		b.stays(writer, "while "+node+" doesn't sync")
+		b.stays(primary, "while "+node+" doesn't sync")
 		b.say(node, syncOn)
 		b.must(b.by.paired(b))
 	}
 }
 
 // applierIsStopped is mended without a person.
-func applierIsStopped(b *bed, writer, partner string) {
-	epoch := b.epoch(writer)
-	b.say(partner, holdApplier)
+func applierIsStopped(b *bed, primary, standby string) {
+	epoch := b.epoch(primary)
+	b.say(standby, holdApplier)
 	b.more(100)
-	b.hasAll(partner)
-	b.keepsPairing(writer)
-	b.sameEpoch(writer, epoch)
+	b.hasAll(standby)
+	b.keepsPairing(primary)
+	b.sameEpoch(primary, epoch)
 }
 
-// applierIsBlocked lasts as long as a backup on the partner holds its lock. A large backlog
+// applierIsBlocked lasts as long as a backup on the standby holds its lock. A large backlog
 // prevents a prompt failover.
-func applierIsBlocked(b *bed, writer, partner string) {
-	_, release := b.block(writer, partner)
-	b.growBacklog(writer)
-	b.heartbeats(writer, int(proof.CatchUpTime/heartbeat))
+func applierIsBlocked(b *bed, primary, standby string) {
+	_, release := b.block(primary, standby)
+	b.growBacklog(primary)
+	b.heartbeats(primary, int(proof.CatchUpTime/heartbeat))
 	b.awaitVerdict(false, "the backlog is too large", "arb")
-	b.await("no machine says that a partner that applies nothing may take over", func() bool { return !b.saysYes(partner) })
-	b.noSwitchover(writer, partner, "to a partner that applies nothing")
-	b.stays(writer, "while the partner applies nothing")
+	b.await("no machine says that a partner that applies nothing may take over", func() bool { return !b.saysYes(standby) })
+	b.noSwitchover(primary, standby, "to a partner that applies nothing")
+	b.stays(primary, "while the partner applies nothing")
 	release()
 }
 

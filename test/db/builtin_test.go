@@ -114,7 +114,7 @@ func (builtIn) paired(b *bed) error {
 	const rounds, behind = 4, 5
 	var had uint64
 	for round := 1; ; round++ {
-		last, err := b.partnerMayTakeOver()
+		last, err := b.standbyMayTakeOver()
 		if err == nil || last == nil || len(last.Nodes) == 0 || round == rounds {
 			return err
 		}
@@ -128,8 +128,8 @@ func (builtIn) paired(b *bed) error {
 	}
 }
 
-// partnerMayTakeOver waits until the status of each member says so, and returns the last one.
-func (b *bed) partnerMayTakeOver() (last *api.Database, err error) {
+// standbyMayTakeOver waits until the status of each member says so, and returns the last one.
+func (b *bed) standbyMayTakeOver() (last *api.Database, err error) {
 	err = b.awaited("the partner may take over", func() bool {
 		for _, node := range b.servers {
 			s, err := b.Status(b.t.Context(), node)
@@ -137,11 +137,11 @@ func (b *bed) partnerMayTakeOver() (last *api.Database, err error) {
 				return false
 			}
 			last = lab.GroupOf(s).Database
-			if last == nil || last.Writer == "" || last.Partner == "" {
+			if last == nil || last.Primary == "" || last.Standby == "" {
 				return false
 			}
 			for _, n := range last.Nodes {
-				if n.Node == last.Partner && !n.MayTakeOver {
+				if n.Node == last.Standby && !n.MayTakeOver {
 					return false
 				}
 			}
@@ -149,7 +149,7 @@ func (b *bed) partnerMayTakeOver() (last *api.Database, err error) {
 		return true
 	})
 	if err != nil {
-		err = fmt.Errorf("%w; last: %v", err, (*standing)(last))
+		err = fmt.Errorf("%w; last: %v", err, (*memberState)(last))
 	}
 	return last, err
 }

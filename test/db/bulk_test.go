@@ -49,7 +49,7 @@ func newBulkWork(t *testing.T, o options, aloneAfter string) bulkWork {
 	o.alone, o.names = aloneAfter, true
 	w := bulkWork{bed: newBed(t, builtIn{}, o), options: o}
 	w.patientClients()
-	w.primary = w.writer()
+	w.primary = w.primaryNode()
 	w.standby = lab.Other(w.primary)
 	w.app = w.engine.open("app", func(ctx context.Context) (net.Conn, error) {
 		return w.Dial(ctx, "client", net.JoinHostPort(lab.VIP.String(), w.engine.port()))
@@ -122,9 +122,9 @@ func (w bulkWork) readersGoOn() {
 	done, proved := w.commit("10mbit"), 0
 	for ; len(done) == 0; time.Sleep(time.Second) {
 		w.must(w.read(10 * time.Second))
-		d := w.standing(w.primary)
+		d := w.memberState(w.primary)
 		out, _ := w.ask("arb", "db", "status")
-		if d.Partner != w.standby || strings.Contains(out, "is down") {
+		if d.Standby != w.standby || strings.Contains(out, "is down") {
 			w.t.Fatalf("during the transfer: %v\n%s", d, out)
 		}
 		if mayTakeOver(d, w.standby) {
@@ -143,7 +143,7 @@ func (w bulkWork) readersGoOn() {
 func (w bulkWork) standbyFreezes() {
 	done := w.commit("30mbit")
 	w.signalServer(w.standby, syscall.SIGSTOP)
-	w.unpaired(w.primary, "with a frozen standby")
+	w.withoutStandby(w.primary, "with a frozen standby")
 	w.must(<-done)
 	w.signalServer(w.standby, syscall.SIGCONT)
 }
@@ -161,7 +161,7 @@ func (w bulkWork) linkTrickles() {
 	if waited := time.Since(began); waited < 30*time.Second {
 		w.t.Fatalf("the standby was dropped after %v, while it was receiving", waited)
 	}
-	w.unpaired(w.primary, "with a trickle")
+	w.withoutStandby(w.primary, "with a trickle")
 }
 
 func (w bulkWork) cancel() {
@@ -185,7 +185,7 @@ func (w bulkWork) cancelDropsStandby() {
 	case <-time.After(25 * time.Second): // before the limit for a trickle
 		w.t.Fatal("all clients are still held")
 	}
-	w.unpaired(w.primary, "after a cancel")
+	w.withoutStandby(w.primary, "after a cancel")
 }
 
 // cancelBetweenPolls cancels PostgreSQL's commits as soon as they wait: one that wrote nothing until its
@@ -236,7 +236,7 @@ func (w bulkWork) cancelAndFailOver() {
 		}
 	}
 	w.must(w.Cut(w.FromPeers(w.primary)...))
-	w.await("the standby takes over", func() bool { return w.standing("arb").Writer == w.standby })
+	w.await("the standby takes over", func() bool { return w.memberState("arb").Primary == w.standby })
 	if len(done) > 0 && <-done == nil {
 		w.t.Error("the cancelled commit was acknowledged")
 	}

@@ -37,7 +37,7 @@ func TestCancelsOnEveryWay(t *testing.T) {
 			t.Parallel()
 			o.alone = "60s"
 			b := &cancelBed{bed: newBed(t, builtIn{}, o), o: o}
-			b.primary = b.writer()
+			b.primary = b.primaryNode()
 			b.standby = lab.Other(b.primary)
 			b.load.end()
 			n, _ := lab.NodeNamed(b.primary)
@@ -119,7 +119,7 @@ func (b *cancelBed) staysOpen(what string, answer <-chan error, resume func()) {
 		b.t.Logf("%s: answered %v after the standby resumed (error: %v)", what, time.Since(began), err)
 	}
 	b.await("the hold has ended", func() bool {
-		s := b.standing(b.primary).Server
+		s := b.memberState(b.primary).Server
 		return s != nil && !s.AnswersHeld && s.Waiting == 0
 	})
 }

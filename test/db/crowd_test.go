@@ -19,7 +19,7 @@ func TestCrowdedServers(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	for _, s := range []scenario{
-		{name: "56 administrators use up the connections", o: options{answer: patience}, befall: writerGoesAloneWhileFull},
+		{name: "56 administrators use up the connections", o: options{answer: patience}, befall: primaryGoesAloneWhileFull},
 		{name: "57 both servers are full", befall: fullServersMoveAndPair},
 		{name: "58 logins are slow", o: options{answer: patience}, befall: slowLoginsMoveNothing},
 	} {
@@ -77,40 +77,40 @@ func (b *bed) answers(node, query, want string) {
 
 const askLimit = "SELECT @@max_connections"
 
-func writerGoesAloneWhileFull(b *bed, writer, partner string) {
-	b.mustDo(writer, "CREATE USER greedy", "GRANT ALL ON *.* TO greedy")
-	epoch, limit := b.epoch(writer), b.mustDo(writer, askLimit)
-	leave := b.crowd(writer, "greedy")
-	b.tells(writer, "has reached max_connections")
-	b.mustAsk(writer, "reload")
-	b.must(b.PowerOff(partner))
-	b.unpaired(writer, "without its partner")
-	b.stays(writer, "alone and full")
-	b.must(b.PowerOn(partner))
+func primaryGoesAloneWhileFull(b *bed, primary, standby string) {
+	b.mustDo(primary, "CREATE USER greedy", "GRANT ALL ON *.* TO greedy")
+	epoch, limit := b.epoch(primary), b.mustDo(primary, askLimit)
+	leave := b.crowd(primary, "greedy")
+	b.tells(primary, "has reached max_connections")
+	b.mustAsk(primary, "reload")
+	b.must(b.PowerOff(standby))
+	b.withoutStandby(primary, "without its partner")
+	b.stays(primary, "alone and full")
+	b.must(b.PowerOn(standby))
 	b.must(b.by.paired(b))
-	b.sameEpoch(writer, epoch)
+	b.sameEpoch(primary, epoch)
 	leave()
-	b.answers(writer, askLimit, limit)
-	b.mustDo(writer, "DROP USER greedy")
+	b.answers(primary, askLimit, limit)
+	b.mustDo(primary, "DROP USER greedy")
 }
 
-func fullServersMoveAndPair(b *bed, writer, partner string) {
+func fullServersMoveAndPair(b *bed, primary, standby string) {
 	const isClosed = "SELECT @@read_only + 0"
-	limit := b.mustDo(partner, askLimit)
-	leave := b.crowd(partner, "app")
-	b.must(b.PowerOff(writer))
-	b.answers(partner, isClosed, "0")
-	b.must(b.PowerOn(writer))
-	b.must(b.up(writer))
-	leaveOther := b.crowd(writer, "app")
+	limit := b.mustDo(standby, askLimit)
+	leave := b.crowd(standby, "app")
+	b.must(b.PowerOff(primary))
+	b.answers(standby, isClosed, "0")
+	b.must(b.PowerOn(primary))
+	b.must(b.up(primary))
+	leaveOther := b.crowd(primary, "app")
 	b.must(b.by.paired(b))
-	b.switchover(writer)
+	b.switchover(primary)
 	b.must(b.by.paired(b))
 	leave()
 	leaveOther()
-	b.takenBy(writer)
-	b.answers(partner, askLimit, limit)
-	b.answers(writer, askLimit, limit)
+	b.takenBy(primary)
+	b.answers(standby, askLimit, limit)
+	b.answers(primary, askLimit, limit)
 }
 
 // beginLogin returns a connection on which the server has sent its greeting. A full server sends an
@@ -135,19 +135,19 @@ func (b *bed) beginLogin(node string) (conn net.Conn) {
 }
 
 // slowLoginsMoveNothing delays every session but an administrator's, so the members', too.
-func slowLoginsMoveNothing(b *bed, writer, partner string) {
-	epoch := b.epoch(writer)
+func slowLoginsMoveNothing(b *bed, primary, standby string) {
+	epoch := b.epoch(primary)
 	for _, node := range b.servers {
 		b.mustDo(node, "SET GLOBAL init_connect = 'DO SLEEP(3)'")
 	}
 	// The servers show nothing of init_connect, so a client that lingers in its login brings the warning.
-	lingers := b.beginLogin(writer)
-	b.tells(writer, "logins take")
+	lingers := b.beginLogin(primary)
+	b.tells(primary, "logins take")
 	lingers.Close()
 	time.Sleep(12 * time.Second) // longer than down_after
-	b.sameEpoch(writer, epoch)
-	b.switchover(partner)
-	b.takenBy(partner)
+	b.sameEpoch(primary, epoch)
+	b.switchover(standby)
+	b.takenBy(standby)
 	b.must(b.by.paired(b))
 	for _, node := range b.servers {
 		b.mustDo(node, "SET GLOBAL init_connect = ''")

@@ -57,30 +57,30 @@ func (b *bed) mustKeep(s scenario) {
 // the writer dies.
 func (b *bed) play(s scenario) verdict {
 	b.t.Helper()
-	writer := b.writer()
-	s.befall(b, writer, lab.Other(writer))
+	primary := b.primaryNode()
+	s.befall(b, primary, lab.Other(primary))
 	b.whole()
-	writer = b.flows("in the end")
-	v := b.judged(writer)
+	primary = b.flows("in the end")
+	v := b.judged(primary)
 	if b.production != nil {
-		v.note += " " + b.judgeProduction(writer)
-		b.stays(writer, "while nothing befell it")
+		v.note += " " + b.judgeProduction(primary)
+		b.stays(primary, "while nothing befell it")
 	}
 	if *all {
-		next := lab.Other(writer)
+		next := lab.Other(primary)
 		if b.Third {
-			next = b.standing(writer).Partner
+			next = b.memberState(primary).Standby
 		}
-		b.must(b.PowerOff(writer))
+		b.must(b.PowerOff(primary))
 		if b.never {
 			time.Sleep(2 * ttl)
-			b.must(b.PowerOn(writer))
+			b.must(b.PowerOn(primary))
 		}
-		writer = next
-		b.takenBy(writer)
+		primary = next
+		b.takenBy(primary)
 	}
 	b.load.end()
-	last := b.judged(writer)
+	last := b.judged(primary)
 	v.name, v.acked, v.lost, v.vanished, v.twice, v.both = s.name, last.acked, max(v.lost, last.lost), max(v.vanished, last.vanished), max(v.twice, last.twice), last.both
 	report(v)
 	b.t.Log(v)
@@ -93,18 +93,18 @@ func TestKeepalived(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	rivals := []scenario{
-		{name: "01 writer's power cut", befall: func(b *bed, writer, partner string) {
-			b.must(b.PowerOff(writer))
-			b.takenBy(partner)
+		{name: "01 writer's power cut", befall: func(b *bed, primary, standby string) {
+			b.must(b.PowerOff(primary))
+			b.takenBy(standby)
 		}},
-		{name: "09 partner behind, writer's power cut", befall: func(b *bed, writer, partner string) {
-			b.fallBehind(partner)
-			b.must(b.PowerOff(writer))
-			b.takenBy(partner)
+		{name: "09 partner behind, writer's power cut", befall: func(b *bed, primary, standby string) {
+			b.fallBehind(standby)
+			b.must(b.PowerOff(primary))
+			b.takenBy(standby)
 		}},
-		{name: "13 writer isolated, its clients still connected", befall: func(b *bed, writer, partner string) {
-			b.must(b.Cut(b.FromPeers(writer)...))
-			b.await(partner+" is open", func() bool { closed, err := b.do(partner, b.engine.say(closed)...); return err == nil && closed == "0" })
+		{name: "13 writer isolated, its clients still connected", befall: func(b *bed, primary, standby string) {
+			b.must(b.Cut(b.FromPeers(primary)...))
+			b.await(standby+" is open", func() bool { closed, err := b.do(standby, b.engine.say(closed)...); return err == nil && closed == "0" })
 			b.more(500)
 		}},
 	}
@@ -112,11 +112,11 @@ func TestKeepalived(t *testing.T) {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
 			b := newBed(t, keepalived{}, s.o)
-			writer := b.writer()
-			partner := lab.Other(writer)
-			s.befall(b, writer, partner)
+			primary := b.primaryNode()
+			standby := lab.Other(primary)
+			s.befall(b, primary, standby)
 			b.load.end()
-			v := b.judged(partner)
+			v := b.judged(standby)
 			v.name = s.name
 			report(v)
 			if s.name[:2] != "01" && v.lost == 0 {

@@ -41,10 +41,10 @@ type engine interface {
 	// say is what somebody types to have something happen.
 	say(what phrase) []string
 	// readLog is the command of a backup tool that keeps reading the log of a server into a directory.
-	readLog(b *bed, writer, dir string) []string
-	// followAndAnswer has a started copy of the data replicate from the writer by hand, with an
+	readLog(b *bed, primary, dir string) []string
+	// followAndAnswer has a started copy of the data replicate from the primary by hand, with an
 	// identity of its own, and acknowledge what it receives.
-	followAndAnswer(b *bed, writer string) []string
+	followAndAnswer(b *bed, primary string) []string
 	// backupTools are those of one bed in the production profile.
 	backupTools() backupTools
 	// refuses reports whether an error is the answer of a server that takes no writes, or that
@@ -68,8 +68,8 @@ const (
 	freeApplier                     // it is again
 	bounceCopy                      // replication stops and starts
 	spoilReplica                    // a row that the writer will insert, too
-	spoilWriter                     // that row
-	mendReplica                     // the row is gone, and the applier works again
+	spoilPrimary                    // that row
+	fixReplica                      // the row is gone, and the applier works again
 	waitOff                         // commits don't wait for the partner any more
 	waitBriefly                     // they wait for a second
 	slowWrite                       // a write that takes long

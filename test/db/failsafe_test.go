@@ -83,9 +83,9 @@ func TestTheDatabaseOutlivesItsLedger(t *testing.T) {
 	t.Parallel()
 	play := func(t *testing.T, name string, short kinds, etcd bool) {
 		playOn(t, onAll, short, ledgerElsewhere{etcd: etcd, readers: true},
-			scenario{name: name + " away, then the partner too", befall: inTurn(ledgerIsAway, linkFlapsMeanwhile, partnerIsAwayToo)})
+			scenario{name: name + " away, then the partner too", befall: inTurn(ledgerIsAway, linkFlapsMeanwhile, standbyIsAwayToo)})
 		playOn(t, onAll, 0, ledgerElsewhere{etcd: etcd},
-			scenario{name: name + " away, and further faults", befall: inTurn(partnerRestartsMeanwhile, partnerStopsMeanwhile, onlyTheWriterIsCutOff)})
+			scenario{name: name + " away, and further faults", befall: inTurn(standbyRestartsMeanwhile, standbyStopsMeanwhile, onlyThePrimaryIsCutOff)})
 	}
 	play(t, "remote arbiters", onMySQL, false)
 	t.Run("etcd", func(t *testing.T) {
@@ -97,9 +97,9 @@ func TestTheDatabaseOutlivesItsLedger(t *testing.T) {
 
 // undisturbed checks that a client on one connection notices nothing of a fault, and that the
 // daemons leave the pair as it is. A replica in mayReconnect may resume interrupted replication.
-func (b *bed) undisturbed(writer, partner string, fault func(), mayReconnect ...string) {
+func (b *bed) undisturbed(primary, standby string, fault func(), mayReconnect ...string) {
 	b.t.Helper()
-	epoch, from := b.epoch(writer), now()
+	epoch, from := b.epoch(primary), now()
 	ctx, stop := context.WithCancel(b.t.Context())
 	steady := &load{stop: stop, read: map[int64]time.Time{}, refused: map[string]int{}}
 	steady.last.Store(b.last.Add(1) - 1)
@@ -113,9 +113,9 @@ func (b *bed) undisturbed(writer, partner string, fault func(), mayReconnect ...
 	}
 	acks := steady.acked()
 	b.t.Logf("%d writes on one connection, at most %v apart", len(acks), outage(acks, acks[0].got, now()).Length())
-	b.sameEpoch(writer, epoch)
-	if d := b.standing(writer); d.Partner != partner {
-		b.t.Errorf("%s is no longer the partner: %+v", partner, d)
+	b.sameEpoch(primary, epoch)
+	if d := b.memberState(primary); d.Standby != standby {
+		b.t.Errorf("%s is no longer the partner: %+v", standby, d)
 	}
 	events, err := b.Timeline(b.judge.Report(from, now()))
 	b.must(err)
@@ -129,46 +129,46 @@ func (b *bed) undisturbed(writer, partner string, fault func(), mayReconnect ...
 }
 
 // ledgerIsAway drops its packets, so that old beats may arrive when it is back.
-func ledgerIsAway(b *bed, writer, partner string) {
+func ledgerIsAway(b *bed, primary, standby string) {
 	defer b.easeOff(0)() // on a busy machine a real lag would move the readers
-	readers := b.readersAreOn(partner)
+	readers := b.readersAreOn(standby)
 	var said string
-	b.undisturbed(writer, partner, func() {
+	b.undisturbed(primary, standby, func() {
 		b.must(b.Cut(b.FromLedger()...))
 		time.Sleep(10 * ttl)
-		said, _ = b.ask(writer, "status")
+		said, _ = b.ask(primary, "status")
 		b.whole()
 		time.Sleep(2 * ttl) // until the reports count again
 	})
-	if b.t.Logf("the status without the ledger:\n%s", said); !strings.Contains(said, heldWithoutLedger(writer)) {
-		b.t.Errorf("the status lacks %q", heldWithoutLedger(writer))
+	if b.t.Logf("the status without the ledger:\n%s", said); !strings.Contains(said, heldWithoutLedger(primary)) {
+		b.t.Errorf("the status lacks %q", heldWithoutLedger(primary))
 	}
-	if after := b.readersAreOn(partner); after != readers {
+	if after := b.readersAreOn(standby); after != readers {
 		b.t.Errorf("the readers' epoch is %d, before: %d", after, readers)
 	}
 }
 
 // linkFlapsMeanwhile must not demote the primary, because no server can be promoted without the ledger.
-func linkFlapsMeanwhile(b *bed, writer, _ string) {
+func linkFlapsMeanwhile(b *bed, primary, _ string) {
 	defer b.easeOff(0)()
-	epoch := b.epoch(writer)
+	epoch := b.epoch(primary)
 	b.must(b.KillLedger())
-	b.tells(writer, heldWithoutLedger(writer))
-	b.must(b.SetPorts(false, writer))
+	b.tells(primary, heldWithoutLedger(primary))
+	b.must(b.SetPorts(false, primary))
 	time.Sleep(ttl / 2)
-	b.must(b.SetPorts(true, writer))
+	b.must(b.SetPorts(true, primary))
 	time.Sleep(2 * ttl)
-	b.stays(writer, "after its link has flapped")
+	b.stays(primary, "after its link has flapped")
 	b.must(b.StartLedger())
 	b.whole()
-	b.sameEpoch(writer, epoch)
+	b.sameEpoch(primary, epoch)
 }
 
-func partnerIsAwayToo(b *bed, writer, partner string) {
+func standbyIsAwayToo(b *bed, primary, standby string) {
 	b.must(b.KillLedger())
-	b.tells(writer, heldWithoutLedger(writer))
-	b.stays(writer, "without the ledger")
-	b.must(b.Cut(lab.Between(writer, partner)...))
+	b.tells(primary, heldWithoutLedger(primary))
+	b.stays(primary, "without the ledger")
+	b.must(b.Cut(lab.Between(primary, standby)...))
 	cut := now()
 	time.Sleep(ttl)
 	b.still(ttl, "after the deadline")
@@ -181,8 +181,8 @@ func partnerIsAwayToo(b *bed, writer, partner string) {
 	if b.t.Logf("the address answered until %v after the cut", last.Sub(cut)); last.IsZero() || last.After(cut.Add(ttl)) {
 		b.t.Errorf("the holder did not stop within %v", ttl)
 	}
-	b.await(writer+"'s server is closed", func() bool {
-		is, err := b.do(writer, b.engine.say(closed)...)
+	b.await(primary+"'s server is closed", func() bool {
+		is, err := b.do(primary, b.engine.say(closed)...)
 		return is == "1" || err != nil && b.engine.refuses(err)
 	})
 	b.must(b.Heal())
@@ -190,45 +190,45 @@ func partnerIsAwayToo(b *bed, writer, partner string) {
 	b.flows("with the ledger back")
 }
 
-func partnerRestartsMeanwhile(b *bed, writer, partner string) {
+func standbyRestartsMeanwhile(b *bed, primary, standby string) {
 	defer b.easeOff(0)()
-	epoch := b.epoch(writer)
+	epoch := b.epoch(primary)
 	b.must(b.KillLedger())
-	b.tells(writer, heldWithoutLedger(writer))
-	b.signalServer(partner, syscall.SIGKILL)
+	b.tells(primary, heldWithoutLedger(primary))
+	b.signalServer(standby, syscall.SIGKILL)
 	time.Sleep(ttl)
-	b.stays(writer, "after the partner's server has restarted")
-	b.undisturbed(writer, partner, func() {
-		b.halt(partner)
-		b.must(b.Respawn(partner))
+	b.stays(primary, "after the partner's server has restarted")
+	b.undisturbed(primary, standby, func() {
+		b.halt(standby)
+		b.must(b.Respawn(standby))
 		time.Sleep(3 * ttl)
 	})
 	b.must(b.StartLedger())
 	b.whole()
-	b.sameEpoch(writer, epoch)
+	b.sameEpoch(primary, epoch)
 }
 
-func partnerStopsMeanwhile(b *bed, writer, partner string) {
+func standbyStopsMeanwhile(b *bed, primary, standby string) {
 	defer b.easeOff(0)()
-	epoch := b.epoch(writer)
+	epoch := b.epoch(primary)
 	b.must(b.KillLedger())
-	b.tells(writer, heldWithoutLedger(writer))
-	b.signalServer(partner, syscall.SIGSTOP)
+	b.tells(primary, heldWithoutLedger(primary))
+	b.signalServer(standby, syscall.SIGSTOP)
 	b.still(5*ttl, "without partner and ledger")
-	b.tells(writer, writer+" can't switch to asynchronous commits without a quorum")
+	b.tells(primary, primary+" can't switch to asynchronous commits without a quorum")
 	b.must(b.StartLedger())
-	b.stays(writer, "with the ledger back")
-	b.signalServer(partner, syscall.SIGCONT)
-	b.sameEpoch(writer, epoch)
+	b.stays(primary, "with the ledger back")
+	b.signalServer(standby, syscall.SIGCONT)
+	b.sameEpoch(primary, epoch)
 }
 
-// onlyTheWriterIsCutOff moves nothing until its server fails.
-func onlyTheWriterIsCutOff(b *bed, writer, partner string) {
+// onlyThePrimaryIsCutOff moves nothing until its server fails.
+func onlyThePrimaryIsCutOff(b *bed, primary, standby string) {
 	defer b.easeOff(0)()
-	b.undisturbed(writer, partner, func() {
-		b.must(b.Cut(b.FromLedger(writer)...))
+	b.undisturbed(primary, standby, func() {
+		b.must(b.Cut(b.FromLedger(primary)...))
 		time.Sleep(5 * ttl)
 	})
-	b.signalServer(writer, syscall.SIGKILL)
-	b.takenBy(partner)
+	b.signalServer(primary, syscall.SIGKILL)
+	b.takenBy(standby)
 }

@@ -57,7 +57,7 @@ func (b *bed) awaitsFollower(primary, follower string, move func()) {
 	}
 	admit()
 	b.takenBy(primary)
-	b.await(follower+" is the standby", func() bool { return b.standing(primary).Partner == follower })
+	b.await(follower+" is the standby", func() bool { return b.memberState(primary).Standby == follower })
 	if logged("commits become asynchronous") {
 		b.t.Errorf("commits on %s became asynchronous", primary)
 	}
@@ -79,7 +79,7 @@ func awaitsPrevious(b *bed, primary, standby string) {
 // awaitsStandbyAgain kills the server of a primary whose standby is out of service, so that it is
 // promoted again.
 func awaitsStandbyAgain(b *bed, _, _ string) {
-	primary := b.writer()
+	primary := b.primaryNode()
 	standby := lab.Other(primary)
 	b.mustAsk("arb", "node", "standby", standby, "--reason", "new memory", "--yes")
 	b.awaitsFollower(primary, standby, func() { b.signalServer(primary, syscall.SIGKILL) })
@@ -90,7 +90,7 @@ func awaitsInVain(b *bed, primary, standby string) {
 	defer b.refuseLogins(primary)()
 	b.switchover(standby)
 	b.takenBy(standby)
-	if d := b.standing(standby); d.Partner != "" {
-		b.t.Errorf("%s is the standby, and can't connect", d.Partner)
+	if d := b.memberState(standby); d.Standby != "" {
+		b.t.Errorf("%s is the standby, and can't connect", d.Standby)
 	}
 }

@@ -27,12 +27,12 @@ func TestHandOver(t *testing.T) {
 		long, short kinds
 		befall      befall
 	}{
-		{"60 a backup begins on the partner", onAll, 0, inTurn(blockedPartnerIsRefused, standbyWaitsForPartner)},
+		{"60 a backup begins on the partner", onAll, 0, inTurn(blockedStandbyIsRefused, outOfServiceWaitsForStandby)},
 		{"60 a backup locks the partner's instance", onMySQL, 0, lockedInstanceIsRefused},
-		{"61 a backup on the writer", withBinaryLog, 0, backupOnWriterIsRefused},
+		{"61 a backup on the writer", withBinaryLog, 0, backupOnPrimaryIsRefused},
 		{"62 open transactions", onAll, 0, inTurn(openTransactionCommits, overlappingTransactionsCommit, endlessTransactionIsRefused)},
 		{"62 the close is taken back", onAll, 0, lateTransactionIsRefused},
-		{"62 the partner is blocked during the close", withBinaryLog, 0, partnerIsBlockedLate},
+		{"62 the partner is blocked during the close", withBinaryLog, 0, standbyIsBlockedLate},
 		{"62 the standby stalls during the last commit", onAll, 0, lastCommitSurvivesStall},
 		{"62 an open transaction", 0, onMariaDB, openTransactionCommits},
 		{"63 the daemon stops beside an open transaction", onAll, 0, transactionOutlivesDaemon},
@@ -91,67 +91,67 @@ func (b *bed) refusedUnnoticed(node, why string, args ...string) {
 	b.sameEpoch(node, before)
 }
 
-// block has a session on the partner hold its applier up.
-func (b *bed) block(writer, partner string) (conn *sql.Conn, end func()) {
+// block has a session on the standby hold its applier up.
+func (b *bed) block(primary, standby string) (conn *sql.Conn, end func()) {
 	b.t.Helper()
 	said := b.engine.say(blockApplier)
-	conn, end = b.sit(b.local(partner), said[:len(said)-1]...)
+	conn, end = b.sit(b.local(standby), said[:len(said)-1]...)
 	if _, is := b.engine.(postgreSQL); is {
-		b.say(writer, meetBlock)
+		b.say(primary, meetBlock)
 	}
 	return conn, end
 }
 
-func blockedPartnerIsRefused(b *bed, writer, partner string) {
-	lock, end := b.block(writer, partner)
+func blockedStandbyIsRefused(b *bed, primary, standby string) {
+	lock, end := b.block(primary, standby)
 	why := b.replayIsBlocked()
-	b.refusedUnnoticed("arb", why, "switchover", group, "--to", partner) // before any report shows the lock
-	b.refusedUnnoticed(partner, why, "switchover", group, "--dry-run")
-	b.refusedUnnoticed(writer, why, "switchover", group, "--force")
+	b.refusedUnnoticed("arb", why, "switchover", group, "--to", standby) // before any report shows the lock
+	b.refusedUnnoticed(standby, why, "switchover", group, "--dry-run")
+	b.refusedUnnoticed(primary, why, "switchover", group, "--force")
 	if !b.lives(lock) {
 		b.t.Error("the session on the partner was ended for a switchover")
 	}
-	b.stays(writer, "after the refusals")
+	b.stays(primary, "after the refusals")
 	end()
-	b.catchesUp(writer, partner)
-	b.switchover(partner)
-	b.takenBy(partner)
+	b.catchesUp(primary, standby)
+	b.switchover(standby)
+	b.takenBy(standby)
 }
 
-func standbyWaitsForPartner(b *bed, writer, partner string) {
-	_, end := b.block(writer, partner)
-	b.refusedUnnoticed("arb", b.replayIsBlocked(), "node", "standby", writer, "--reason", "new disks", "--yes")
-	b.tells(partner, "still the primary of "+group)
-	b.stays(writer, "on standby, while the partner is blocked")
+func outOfServiceWaitsForStandby(b *bed, primary, standby string) {
+	_, end := b.block(primary, standby)
+	b.refusedUnnoticed("arb", b.replayIsBlocked(), "node", "standby", primary, "--reason", "new disks", "--yes")
+	b.tells(standby, "still the primary of "+group)
+	b.stays(primary, "on standby, while the partner is blocked")
 	end()
-	b.catchesUp(writer, partner)
-	b.takenBy(partner)
-	b.mustAsk("arb", "node", "online", writer)
+	b.catchesUp(primary, standby)
+	b.takenBy(standby)
+	b.mustAsk("arb", "node", "online", primary)
 }
 
-func lockedInstanceIsRefused(b *bed, writer, partner string) {
-	lock, end := b.sit(b.local(partner), "LOCK INSTANCE FOR BACKUP")
-	b.refusedUnnoticed(writer, "would abort the backup running on "+partner, "switchover", group)
+func lockedInstanceIsRefused(b *bed, primary, standby string) {
+	lock, end := b.sit(b.local(standby), "LOCK INSTANCE FOR BACKUP")
+	b.refusedUnnoticed(primary, "would abort the backup running on "+standby, "switchover", group)
 	if !b.lives(lock) {
 		b.t.Error("the backup was ended")
 	}
 	end()
-	b.switchover(partner)
+	b.switchover(standby)
 }
 
-func backupOnWriterIsRefused(b *bed, writer, partner string) {
+func backupOnPrimaryIsRefused(b *bed, primary, standby string) {
 	running := "BACKUP STAGE START"
 	if _, is := b.engine.(mySQL); is {
 		running = "LOCK INSTANCE FOR BACKUP"
 	}
 	for _, statement := range []string{running, "FLUSH TABLES WITH READ LOCK"} {
-		lock, end := b.sit(b.local(writer), statement)
-		b.refusedUnnoticed(partner, "backup", "switchover", group, "--force")
+		lock, end := b.sit(b.local(primary), statement)
+		b.refusedUnnoticed(standby, "backup", "switchover", group, "--force")
 		if !b.lives(lock) {
 			b.t.Errorf("%s was ended", statement)
 		}
 		end()
-		b.stays(writer, "after "+statement)
+		b.stays(primary, "after "+statement)
 	}
 }
 
@@ -177,7 +177,7 @@ func (b *bed) transaction() (commit func() (string, error), err error) {
 }
 
 // commitsDuring checks that a transaction that is idle when a move begins is committed, and moves along.
-func (b *bed) commitsDuring(partner string, move func()) {
+func (b *bed) commitsDuring(standby string, move func()) {
 	b.t.Helper()
 	commit, err := b.transaction()
 	b.must(err)
@@ -190,25 +190,25 @@ func (b *bed) commitsDuring(partner string, move func()) {
 	move()
 	thinking.Wait()
 	b.must(err)
-	b.takenBy(partner)
-	if n, err := b.do(partner, query); n != "1" {
+	b.takenBy(standby)
+	if n, err := b.do(standby, query); n != "1" {
 		b.t.Errorf("the new writer has %q rows of the transaction: %v", n, err)
 	}
 }
 
-func openTransactionCommits(b *bed, _, partner string) {
+func openTransactionCommits(b *bed, _, standby string) {
 	_, end := b.sit(b.application(), "BEGIN", "SELECT COUNT(*) FROM shop.odd") // a reader holds nothing up
 	defer end()
-	b.commitsDuring(partner, func() { b.switchover(partner) })
+	b.commitsDuring(standby, func() { b.switchover(standby) })
 }
 
-func transactionOutlivesDaemon(b *bed, writer, partner string) {
-	b.commitsDuring(partner, func() { b.must(b.SignalDaemon(writer, syscall.SIGTERM)) })
-	b.await("the daemon has ended", func() bool { return !b.Runs(writer) })
+func transactionOutlivesDaemon(b *bed, primary, standby string) {
+	b.commitsDuring(standby, func() { b.must(b.SignalDaemon(primary, syscall.SIGTERM)) })
+	b.await("the daemon has ended", func() bool { return !b.Runs(primary) })
 }
 
 // overlappingTransactionsCommit keeps some transaction open at every moment.
-func overlappingTransactionsCommit(b *bed, _, partner string) {
+func overlappingTransactionsCommit(b *bed, _, standby string) {
 	var moved atomic.Bool
 	var clients sync.WaitGroup
 	for i := range 4 {
@@ -229,33 +229,33 @@ func overlappingTransactionsCommit(b *bed, _, partner string) {
 	defer clients.Wait()
 	defer moved.Store(true)
 	time.Sleep(time.Second)
-	b.switchover(partner)
-	b.takenBy(partner)
+	b.switchover(standby)
+	b.takenBy(standby)
 }
 
-func endlessTransactionIsRefused(b *bed, writer, partner string) {
+func endlessTransactionIsRefused(b *bed, primary, standby string) {
 	commit, err := b.transaction()
 	b.must(err)
-	b.refusedUnnoticed("arb", " of app@", "switchover", group, "--to", partner)
+	b.refusedUnnoticed("arb", " of app@", "switchover", group, "--to", standby)
 	_, err = commit()
 	b.must(err)
-	b.stays(writer, "after the refusal")
+	b.stays(primary, "after the refusal")
 }
 
-// closing starts a switchover, and returns when the writer keeps clients out for a transaction that
+// closing starts a switchover, and returns when the primary keeps clients out for a transaction that
 // began after the request.
-func (b *bed) closing(partner string) (commit func() (string, error), refusal <-chan string) {
+func (b *bed) closing(standby string) (commit func() (string, error), refusal <-chan string) {
 	b.t.Helper()
 	first, err := b.transaction()
 	b.must(err)
 	said := make(chan string, 1)
 	go func() {
-		out, _ := b.ask("arb", "switchover", group, "--to", partner)
+		out, _ := b.ask("arb", "switchover", group, "--to", standby)
 		said <- out
 	}()
 	b.await("the writer has the request", func() bool {
-		s, err := b.Status(b.t.Context(), lab.Other(partner))
-		return err == nil && lab.GroupOf(s).Next == partner
+		s, err := b.Status(b.t.Context(), lab.Other(standby))
+		return err == nil && lab.GroupOf(s).Next == standby
 	})
 	time.Sleep(2 * time.Second) // it has listed the open transactions; nothing says so
 	commit, err = b.transaction()
@@ -267,33 +267,33 @@ func (b *bed) closing(partner string) (commit func() (string, error), refusal <-
 }
 
 // reopens checks that a close is taken back for a reason.
-func (b *bed) reopens(writer string, refusal <-chan string, why string) {
+func (b *bed) reopens(primary string, refusal <-chan string, why string) {
 	b.t.Helper()
 	if said := <-refusal; !strings.Contains(said, why) {
 		b.t.Errorf("the switchover doesn't say %q: %s", why, said)
 	}
-	b.stays(writer, "after the close was taken back")
+	b.stays(primary, "after the close was taken back")
 	if _, is := b.engine.(postgreSQL); !is {
-		if left, err := b.do(writer, "SELECT @@global.init_connect"); left != "" || err != nil {
+		if left, err := b.do(primary, "SELECT @@global.init_connect"); left != "" || err != nil {
 			b.t.Errorf("init_connect is %q: %v", left, err)
 		}
 	}
 }
 
-func lateTransactionIsRefused(b *bed, writer, partner string) {
-	commit, refusal := b.closing(partner)
-	b.reopens(writer, refusal, " of app@")
+func lateTransactionIsRefused(b *bed, primary, standby string) {
+	commit, refusal := b.closing(standby)
+	b.reopens(primary, refusal, " of app@")
 	_, err := commit()
 	b.must(err)
 }
 
-func partnerIsBlockedLate(b *bed, writer, partner string) {
-	commit, refusal := b.closing(partner)
-	lock, end := b.block(writer, partner)
+func standbyIsBlockedLate(b *bed, primary, standby string) {
+	commit, refusal := b.closing(standby)
+	lock, end := b.block(primary, standby)
 	defer end()
 	_, err := commit()
 	b.must(err)
-	b.reopens(writer, refusal, partner+" has not replayed the last writes")
+	b.reopens(primary, refusal, standby+" has not replayed the last writes")
 	if !b.lives(lock) {
 		b.t.Error("the session on the partner was ended for a switchover")
 	}
@@ -319,50 +319,50 @@ func lastCommitSurvivesStall(b *bed, primary, standby string) {
 
 // failsOverDespite cuts the writer's power while an idle session on the partner holds a lock.
 func failsOverDespite(statements ...string) befall {
-	return func(b *bed, writer, partner string) {
-		lock, end := b.sit(b.local(partner), statements...)
+	return func(b *bed, primary, standby string) {
+		lock, end := b.sit(b.local(standby), statements...)
 		defer end()
 		b.more(20)
-		b.must(b.PowerOff(writer))
-		b.takeOverEnds(lock, partner)
+		b.must(b.PowerOff(primary))
+		b.takeOverEnds(lock, standby)
 	}
 }
 
-// failsOverDespiteLateLock has a lock block no applier, and so only the new writer's clients.
-func failsOverDespiteLateLock(b *bed, writer, partner string) {
-	b.must(b.PowerOff(writer))
+// failsOverDespiteLateLock has a lock block no applier, and so only the new primary's clients.
+func failsOverDespiteLateLock(b *bed, primary, standby string) {
+	b.must(b.PowerOff(primary))
 	time.Sleep(time.Second) // all is applied, and the lease still runs
-	lock, end := b.sit(b.local(partner), "FLUSH TABLES WITH READ LOCK")
+	lock, end := b.sit(b.local(standby), "FLUSH TABLES WITH READ LOCK")
 	defer end()
-	b.takeOverEnds(lock, partner)
+	b.takeOverEnds(lock, standby)
 }
 
 // failsOverDespiteReader has a reader hold up the change of a table. An idle client is spared.
-func failsOverDespiteReader(b *bed, writer, partner string) {
-	reader, end := b.sit(b.local(partner), "BEGIN", "SELECT COUNT(*) FROM shop.odd")
+func failsOverDespiteReader(b *bed, primary, standby string) {
+	reader, end := b.sit(b.local(standby), "BEGIN", "SELECT COUNT(*) FROM shop.odd")
 	defer end()
 	user := "root"
 	if _, is := b.engine.(mariaDB); is { // an administrator's session is read-only there, so it must end
 		user = "app"
 	}
-	idle, end := b.sit(b.engine.open(user, b.dialer(partner)))
+	idle, end := b.sit(b.engine.open(user, b.dialer(standby)))
 	defer end()
-	_, err := b.do(writer, "ALTER TABLE shop.odd COMMENT 'changed'")
+	_, err := b.do(primary, "ALTER TABLE shop.odd COMMENT 'changed'")
 	b.must(err)
-	b.must(b.PowerOff(writer))
-	b.takeOverEnds(reader, partner)
+	b.must(b.PowerOff(primary))
+	b.takeOverEnds(reader, standby)
 	if !b.lives(idle) {
 		b.t.Error("a session without a lock was ended")
 	}
 }
 
-func (b *bed) takeOverEnds(session *sql.Conn, partner string) {
+func (b *bed) takeOverEnds(session *sql.Conn, standby string) {
 	b.t.Helper()
-	b.takenBy(partner)
+	b.takenBy(standby)
 	if b.lives(session) {
 		b.t.Error("the session with the lock is still there")
 	}
-	if log, _ := os.ReadFile(b.Log(partner)); !strings.Contains(string(log), "terminating a session that blocks the promotion") {
+	if log, _ := os.ReadFile(b.Log(standby)); !strings.Contains(string(log), "terminating a session that blocks the promotion") {
 		b.t.Error("the log doesn't name the session")
 	}
 }

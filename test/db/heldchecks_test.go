@@ -16,7 +16,7 @@ func TestAHoldFailsNoCheckScript(t *testing.T) {
 	t.Parallel()
 	o := options{postgresql: true, alone: "60s"}
 	b := &cancelBed{bed: newBed(t, builtIn{}, o), o: o}
-	b.primary = b.writer()
+	b.primary = b.primaryNode()
 	b.standby = lab.Other(b.primary)
 	b.load.end()
 	const timeout, fall = 3 * time.Second, 2

@@ -40,7 +40,7 @@ func breakServersInTurn(b *bed, first, second string) {
 // reportsOutage requires one new entry in the history. The kind "" stands for any fault.
 func (b *bed) reportsOutage(kind api.ChangeKind, cause func()) {
 	b.t.Helper()
-	asked := b.writer()
+	asked := b.primaryNode()
 	history := func() []api.Change {
 		s, err := b.Status(b.t.Context(), asked)
 		b.must(err)

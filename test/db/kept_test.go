@@ -65,11 +65,11 @@ func markRows(wanted map[int64]bool, text []byte) {
 	}
 }
 
-// tailIsKept checks a server that had commits which the writer lacks, and follows now. It has none of
+// tailIsKept checks a server that had commits which the primary lacks, and follows now. It has none of
 // them any more, and they are in files beside its data.
-func (b *bed) tailIsKept(node, writer string) {
+func (b *bed) tailIsKept(node, primary string) {
 	b.t.Helper()
-	have := b.hasSameRows(node, writer)
+	have := b.hasSameRows(node, primary)
 	removed := slices.DeleteFunc(b.unanswered(), func(id int64) bool { return have[id] > 0 })
 	if len(b.keptRows(node, removed)) == 0 {
 		b.t.Errorf("none of the %d unanswered writes is in the files that %s kept", len(removed), node)
@@ -77,76 +77,76 @@ func (b *bed) tailIsKept(node, writer string) {
 }
 
 // hasSameRows checks that a replica has every acknowledged row, and only rows of the primary. It returns the primary's.
-func (b *bed) hasSameRows(node, writer string) rows {
+func (b *bed) hasSameRows(node, primary string) rows {
 	b.t.Helper()
 	b.hasAll(node)
 	there := b.rows(node)
-	have := b.rows(writer)
+	have := b.rows(primary)
 	for id := range there {
 		// A replica can apply a row while its commit still waits on the primary.
-		for began := time.Now(); have[id] == 0 && time.Since(began) < 3*time.Second; have = b.rows(writer) {
+		for began := time.Now(); have[id] == 0 && time.Since(began) < 3*time.Second; have = b.rows(primary) {
 			time.Sleep(50 * time.Millisecond)
 		}
 		if have[id] == 0 {
-			b.t.Fatalf("%s follows with row %d, which %s lacks", node, id, writer)
+			b.t.Fatalf("%s follows with row %d, which %s lacks", node, id, primary)
 		}
 	}
 	return have
 }
 
-// diesWithTail leaves the writer without power, and with commits that the partner lacks.
-func (b *bed) diesWithTail(writer, partner string) {
+// diesWithTail leaves the primary without power, and with commits that the standby lacks.
+func (b *bed) diesWithTail(primary, standby string) {
 	b.t.Helper()
-	b.must(b.Cut(lab.Between(writer, partner)...))
+	b.must(b.Cut(lab.Between(primary, standby)...))
 	time.Sleep(time.Second)
 	b.still(time.Second, "with the partner cut off")
-	b.must(b.PowerOff(writer))
+	b.must(b.PowerOff(primary))
 	b.must(b.Heal())
-	b.takenBy(partner)
+	b.takenBy(standby)
 }
 
-func oldWriterHasTail(b *bed, writer, partner string) {
-	b.diesWithTail(writer, partner)
+func oldPrimaryHasTail(b *bed, primary, standby string) {
+	b.diesWithTail(primary, standby)
 	b.whole()
-	b.tailIsKept(writer, partner)
+	b.tailIsKept(primary, standby)
 }
 
-// oldWriterMeetsArchive has the former writer return when the archive has a file of the new timeline.
-func oldWriterMeetsArchive(b *bed, writer, partner string) {
+// oldPrimaryMeetsArchive has the former primary return when the archive has a file of the new timeline.
+func oldPrimaryMeetsArchive(b *bed, primary, standby string) {
 	archive := filepath.Join(b.Dir, "archive")
 	b.must(exec.Command("install", "-d", "-o", postgres.Owner(), archive).Run())
 	for _, node := range b.servers {
 		b.must(os.Symlink(archive, b.file(node, "archive")))
 	}
-	b.diesWithTail(writer, partner)
-	b.archives(partner, b.say(partner, rotateLog))
+	b.diesWithTail(primary, standby)
+	b.archives(standby, b.say(standby, rotateLog))
 	b.whole()
-	b.tailIsKept(writer, partner)
+	b.tailIsKept(primary, standby)
 }
 
-// thirdHasTail has commits reach the third member and not the partner. It becomes the next partner
+// thirdHasTail has commits reach the third member and not the standby. It becomes the next standby
 // without a person.
-func thirdHasTail(b *bed, writer, partner string) {
+func thirdHasTail(b *bed, primary, standby string) {
 	b.hasAll(third)
 	b.must(b.SignalDaemon(third, syscall.SIGSTOP)) // otherwise it would replace the standby
-	b.awaitSpare(writer, "")
-	b.must(b.Cut(lab.Between(writer, partner)...))
+	b.awaitSpare(primary, "")
+	b.must(b.Cut(lab.Between(primary, standby)...))
 	time.Sleep(time.Second)
 	b.still(time.Second, "with the partner cut off")
-	b.must(b.PowerOff(writer))
+	b.must(b.PowerOff(primary))
 	b.must(b.SignalDaemon(third, syscall.SIGCONT))
 	b.must(b.Heal())
-	b.takenBy(partner)
-	b.await(third+" is the partner", func() bool { return b.standing(partner).Partner == third })
-	b.tailIsKept(third, partner)
+	b.takenBy(standby)
+	b.await(third+" is the partner", func() bool { return b.memberState(standby).Standby == third })
+	b.tailIsKept(third, standby)
 }
 
-// rebuildKeepsLostWrites replaces the data of a former writer that has acknowledged writes which a
+// rebuildKeepsLostWrites replaces the data of a former primary that has acknowledged writes which a
 // person gave up. Each of them is still beside the data.
-func (b *bed) rebuildKeepsLostWrites(former, writer string) {
+func (b *bed) rebuildKeepsLostWrites(former, primary string) {
 	b.t.Helper()
 	var lost []int64
-	for _, a := range b.rows(writer).lost(b.ackedBy(former)) {
+	for _, a := range b.rows(primary).lost(b.ackedBy(former)) {
 		lost = append(lost, a.id)
 	}
 	b.prints(former, []string{"db", "rebuild", group, "--yes"}, "DISCARDED", `data-extra-\d{8}-\d{6}`, `next: .*db status \w+\s*$`)

@@ -113,14 +113,14 @@ func (m timedInit) pair(b *bed) error {
 }
 
 // sell changes rows all over the large table, so that a recovery or a rewind has pages to deal with.
-func (b *bed) sell(writer string) {
+func (b *bed) sell(primary string) {
 	b.t.Helper()
 	var ids []string
 	for id := int64(0); id < b.size/itemSize; id += max(1, b.size/itemSize/2000) {
 		ids = append(ids, fmt.Sprint(id))
 	}
 	for some := range slices.Chunk(ids, 100) {
-		_, err := b.do(writer, "UPDATE stock.items SET sold = sold + 1 WHERE id IN ("+strings.Join(some, ", ")+")")
+		_, err := b.do(primary, "UPDATE stock.items SET sold = sold + 1 WHERE id IN ("+strings.Join(some, ", ")+")")
 		b.must(err)
 	}
 }
@@ -140,36 +140,36 @@ func (b *bed) step(name string, play func()) {
 	from := now()
 	play()
 	b.whole()
-	writer := b.flows("after the " + name)
+	primary := b.flows("after the " + name)
 	text := fmt.Sprintf("%s: whole after %.0f s, outage %s; ", name, now().Sub(from).Seconds(), lab.Milliseconds(outage(b.acked(), from, now()).Length()))
 	b.t.Log(text)
 	b.note += text
-	b.isComplete(writer)
+	b.isComplete(primary)
 }
 
-func largeDatabaseMoves(b *bed, writer, partner string) {
-	b.sell(writer)
-	b.step("switchover", func() { b.switchover(partner); b.takenBy(partner) })
-	writer, partner = partner, writer
+func largeDatabaseMoves(b *bed, primary, standby string) {
+	b.sell(primary)
+	b.step("switchover", func() { b.switchover(standby); b.takenBy(standby) })
+	primary, standby = standby, primary
 
-	b.sell(writer)
-	want := b.stock(writer)
+	b.sell(primary)
+	want := b.stock(primary)
 	b.must(b.by.paired(b))
 	b.step("crash and return", func() {
-		b.must(b.Cut(lab.Between(writer, partner)...))
+		b.must(b.Cut(lab.Between(primary, standby)...))
 		time.Sleep(time.Second) // the writer logs commits that the partner lacks
-		b.must(b.PowerOff(writer))
+		b.must(b.PowerOff(primary))
 		b.must(b.Heal())
-		b.takenBy(partner)
+		b.takenBy(standby)
 	})
-	writer, partner = partner, writer
-	b.hasStock(partner, want)
+	primary, standby = standby, primary
+	b.hasStock(standby, want)
 
-	b.step("rebuild", func() { b.rebuild(partner); b.catchesUp(writer, partner) })
-	b.stays(writer, "after the rebuild of its partner")
-	b.hasStock(partner, want)
-	b.hasStock(writer, want)
-	kept, err := filepath.Glob(b.file(partner, "data-extra-*"))
+	b.step("rebuild", func() { b.rebuild(standby); b.catchesUp(primary, standby) })
+	b.stays(primary, "after the rebuild of its partner")
+	b.hasStock(standby, want)
+	b.hasStock(primary, want)
+	kept, err := filepath.Glob(b.file(standby, "data-extra-*"))
 	b.must(err)
 	for _, old := range kept { // the restore needs their room
 		b.must(os.RemoveAll(old))

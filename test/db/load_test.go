@@ -234,7 +234,7 @@ func (l *load) write(ctx context.Context, b *bed, c client, conn *sql.Conn, id *
 	if c.past || *id%5 != 0 {
 		return nil
 	}
-	return l.look(limited, conn, *id>>32)
+	return l.check(limited, conn, *id>>32)
 }
 
 // insert commits a row. Behind a pool only the answer can name the server that took it.
@@ -247,8 +247,8 @@ func (c *client) insert(ctx context.Context, conn *sql.Conn, id int64) error {
 	return err
 }
 
-// look reads the newest rows of the client's neighbour.
-func (l *load) look(ctx context.Context, conn *sql.Conn, self int64) error {
+// check reads the newest rows of the client's neighbour.
+func (l *load) check(ctx context.Context, conn *sql.Conn, self int64) error {
 	neighbour := (self%clients + 1) << 32
 	rows, err := conn.QueryContext(ctx, fmt.Sprintf("SELECT id FROM orders WHERE id BETWEEN %d AND %d ORDER BY id DESC LIMIT 3", neighbour, neighbour+1<<32-1))
 	if err != nil {

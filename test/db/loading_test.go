@@ -28,7 +28,7 @@ func ddlRaisesNoAlarm(b *bed, primary, standby string) {
 		"CREATE FUNCTION shop.wait() RETURNS INT READS SQL DATA BEGIN DECLARE n INT; SELECT SLEEP(8) INTO n; RETURN n; END",
 		"CREATE TABLE shop.slower AS SELECT shop.wait() AS n",
 		"/* a report */ CREATE TABLE shop.slow AS SELECT SLEEP(7) AS n", "FLUSH BINARY LOGS", "DO SLEEP(2)", "PURGE BINARY LOGS BEFORE NOW()"})
-	b.keepsPartner(primary, standby, 6, "after logged DDL and a purge")
+	b.keepsStandby(primary, standby, 6, "after logged DDL and a purge")
 }
 
 // loadSlowly begins a load, and checks that no rebuild is possible before it has ended.
@@ -43,7 +43,7 @@ func (b *bed) loadSlowly(primary, standby, cause string, statements ...string) {
 		_, err := db.Exec(text)
 		b.must(err)
 	}
-	b.unpaired(primary, "during the load")
+	b.withoutStandby(primary, "during the load")
 	b.tells("arb", cause)
 	b.tells("arb", "solevip db rebuild "+group)
 	b.heartbeats(primary, 4)

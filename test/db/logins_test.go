@@ -31,32 +31,32 @@ func TestPostgreSQLLetsNobodyIn(t *testing.T) {
 // pastDownAfter is longer than the default of down_after.
 const pastDownAfter = 13 * time.Second
 
-func loginsAreSlow(b *bed, writer, partner string) {
-	epoch := b.epoch(writer)
-	_, err := b.do(writer, "ALTER SYSTEM SET pre_auth_delay = 3", "SELECT pg_reload_conf()")
+func loginsAreSlow(b *bed, primary, standby string) {
+	epoch := b.epoch(primary)
+	_, err := b.do(primary, "ALTER SYSTEM SET pre_auth_delay = 3", "SELECT pg_reload_conf()")
 	b.must(err)
-	b.tells(writer, "logins take more than a second")
+	b.tells(primary, "logins take more than a second")
 	time.Sleep(pastDownAfter)
-	b.stays(writer, "while logins are slow")
-	b.must(b.PowerOff(partner))
-	b.unpaired(writer, "while logins are slow")
-	b.stays(writer, "alone")
+	b.stays(primary, "while logins are slow")
+	b.must(b.PowerOff(standby))
+	b.withoutStandby(primary, "while logins are slow")
+	b.stays(primary, "alone")
 	b.whole()
-	b.sameEpoch(writer, epoch)
-	_, err = b.do(writer, "ALTER SYSTEM RESET pre_auth_delay", "SELECT pg_reload_conf()")
+	b.sameEpoch(primary, epoch)
+	_, err = b.do(primary, "ALTER SYSTEM RESET pre_auth_delay", "SELECT pg_reload_conf()")
 	b.must(err)
 }
 
-func superuserTakesAllConnections(b *bed, writer, partner string) {
-	epoch := b.epoch(writer)
-	release := b.takeAllConnections(writer)
+func superuserTakesAllConnections(b *bed, primary, standby string) {
+	epoch := b.epoch(primary)
+	release := b.takeAllConnections(primary)
 	defer release()
-	b.tells(writer, "all connections for clients are in use (max_connections)")
-	b.must(b.PowerOff(partner))
-	b.unpaired(writer, "while its connections are used up")
-	b.stays(writer, "alone")
+	b.tells(primary, "all connections for clients are in use (max_connections)")
+	b.must(b.PowerOff(standby))
+	b.withoutStandby(primary, "while its connections are used up")
+	b.stays(primary, "alone")
 	b.whole()
-	b.sameEpoch(writer, epoch)
+	b.sameEpoch(primary, epoch)
 }
 
 // takeAllConnections also takes each one that becomes free, until its function is called.
@@ -85,24 +85,24 @@ func (b *bed) takeAllConnections(node string) (release func()) {
 }
 
 // checkpointLasts has a checkpointer that reads no settings, like one that syncs for minutes.
-func checkpointLasts(b *bed, writer, partner string) {
-	text, err := b.do(writer, "SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'")
+func checkpointLasts(b *bed, primary, standby string) {
+	text, err := b.do(primary, "SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'")
 	b.must(err)
 	pid, err := strconv.Atoi(text)
 	b.must(err)
 	b.must(syscall.Kill(pid, syscall.SIGSTOP))
 	defer syscall.Kill(pid, syscall.SIGCONT)
-	b.must(b.PowerOff(partner))
-	b.unpaired(writer, "during a checkpoint")
-	b.stays(writer, "alone during a checkpoint")
+	b.must(b.PowerOff(standby))
+	b.withoutStandby(primary, "during a checkpoint")
+	b.stays(primary, "alone during a checkpoint")
 	b.whole()
 }
 
-func postmasterIsStopped(b *bed, writer, partner string) {
-	text, err := os.ReadFile(b.file(writer, b.engine.pidFile()))
+func postmasterIsStopped(b *bed, primary, standby string) {
+	text, err := os.ReadFile(b.file(primary, b.engine.pidFile()))
 	b.must(err)
 	pid, err := strconv.Atoi(strings.Fields(string(text))[0])
 	b.must(err)
 	b.must(syscall.Kill(pid, syscall.SIGSTOP))
-	b.takenBy(partner)
+	b.takenBy(standby)
 }

@@ -118,9 +118,9 @@ func (mariaDB) optional(o options) (settings string) {
 	return settings
 }
 
-func (mariaDB) readLog(b *bed, writer, dir string) []string {
+func (mariaDB) readLog(b *bed, primary, dir string) []string {
 	return []string{"mariadb-binlog", "--no-defaults", "--read-from-remote-server", "--host=" + lab.VIP.String(), "--user=reader", "--raw", "--stop-never",
-		"--stop-never-slave-server-id=" + b.newServerID(), "--result-file=" + dir + "/", b.newestBinaryLog(writer)}
+		"--stop-never-slave-server-id=" + b.newServerID(), "--result-file=" + dir + "/", b.newestBinaryLog(primary)}
 }
 
 // newServerID is one that no other reader of the log has.
@@ -183,8 +183,8 @@ func (mariaDB) say(what phrase) []string {
 		freeApplier:  {"START SLAVE SQL_THREAD"},
 		bounceCopy:   {"STOP SLAVE", "START SLAVE"},
 		spoilReplica: {"SET sql_log_bin = 0", "INSERT INTO shop.odd VALUES (1)", "SET sql_log_bin = 1"},
-		spoilWriter:  {"INSERT INTO shop.odd VALUES (1)"},
-		mendReplica:  {"SET sql_log_bin = 0", "DELETE FROM shop.odd", "SET sql_log_bin = 1", "START SLAVE"},
+		spoilPrimary: {"INSERT INTO shop.odd VALUES (1)"},
+		fixReplica:   {"SET sql_log_bin = 0", "DELETE FROM shop.odd", "SET sql_log_bin = 1", "START SLAVE"},
 		slowRead:     {"SELECT SLEEP(60) FROM shop.orders LIMIT 1"}, // a disconnect ends only the sleep of one row
 		backup:       {"FLUSH TABLES WITH READ LOCK", "DO SLEEP(60)"},
 		prepare:      {"XA START 'x'", "INSERT INTO shop.odd VALUES (5)", "XA END 'x'", "XA PREPARE 'x'"},

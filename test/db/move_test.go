@@ -32,32 +32,32 @@ func (b *bed) halt(node string) {
 func TestTheLedgerMoves(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	playOn(t, onAll, 0, builtIn{}, scenario{name: "sealed, then a backup", befall: func(b *bed, writer, partner string) {
+	playOn(t, onAll, 0, builtIn{}, scenario{name: "sealed, then a backup", befall: func(b *bed, primary, standby string) {
 		export := b.mustAsk("arb", "ledger", "export", "--seal", "--yes-i-mean", "lab")
 		b.halt("arb")
-		if said := b.importOn("arb", export); !strings.Contains(said, "keeps its primary, "+writer) {
+		if said := b.importOn("arb", export); !strings.Contains(said, "keeps its primary, "+primary) {
 			b.t.Fatalf("the import says:\n%s", said)
 		}
 		b.must(b.Respawn("arb"))
-		for _, node := range []string{partner, writer} {
+		for _, node := range []string{standby, primary} {
 			b.halt(node)
 			b.must(b.Respawn(node))
 		}
 		b.whole()
-		b.takenBy(writer)
+		b.takenBy(primary)
 
-		for _, node := range []string{partner, "arb", writer} {
+		for _, node := range []string{standby, "arb", primary} {
 			b.halt(node)
 		}
 		b.importOn("arb", export, "--as-backup")
 		b.must(b.Respawn("arb"))
-		for _, node := range []string{partner, writer} {
+		for _, node := range []string{standby, primary} {
 			b.must(os.RemoveAll(filepath.Join(b.Dir, node, "state", "raft")))
 			b.must(b.Respawn(node))
 			b.succeeds("arb", "cluster", "add", node)
 		}
-		b.tells(writer, "cluster state was restored from a backup")
-		b.succeeds(writer, "db", "accept-loss", "db", "--to", writer, "--reason", "it wrote last")
+		b.tells(primary, "cluster state was restored from a backup")
+		b.succeeds(primary, "db", "accept-loss", "db", "--to", primary, "--reason", "it wrote last")
 		b.whole()
 	}})
 }

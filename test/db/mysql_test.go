@@ -45,32 +45,32 @@ func TestMySQLUnit(t *testing.T) {
 	}
 	t.Parallel()
 	b := newBed(t, builtIn{}, options{mysql: true, alone: "20s"})
-	b.mustKeep(scenario{name: "started and stopped by its unit (MySQL)", befall: func(b *bed, writer, partner string) {
-		b.must(b.Cut(lab.Between(writer, partner)...))
+	b.mustKeep(scenario{name: "started and stopped by its unit (MySQL)", befall: func(b *bed, primary, standby string) {
+		b.must(b.Cut(lab.Between(primary, standby)...))
 		time.Sleep(2 * time.Second)
-		b.must(b.PowerOff(writer))
+		b.must(b.PowerOff(primary))
 		b.must(b.Heal())
-		b.takenBy(partner)
-		b.mustAsk(partner, "maintenance", "on", "--reason", "the daemon is not to start the server")
-		b.must(b.PowerOn(writer))
+		b.takenBy(standby)
+		b.mustAsk(standby, "maintenance", "on", "--reason", "the daemon is not to start the server")
+		b.must(b.PowerOn(primary))
 		b.await("db role cuts the binary log", func() bool {
-			_, err := b.ask(writer, "db", "role", group)
-			saved, _ := filepath.Glob(b.file(writer, "data-extra-*.binlog"))
+			_, err := b.ask(primary, "db", "role", group)
+			saved, _ := filepath.Glob(b.file(primary, "data-extra-*.binlog"))
 			return err == nil && len(saved) == 1
 		})
-		b.mustAsk(partner, "maintenance", "off")
+		b.mustAsk(standby, "maintenance", "off")
 		b.whole()
-		b.catchesUp(partner, writer) // a switchover to a replica with a backlog is refused
+		b.catchesUp(standby, primary) // a switchover to a replica with a backlog is refused
 
-		if out := b.mustAsk(partner, "db", "leave", group, "--stopping"); !strings.Contains(out, partner+" -> "+writer) {
+		if out := b.mustAsk(standby, "db", "leave", group, "--stopping"); !strings.Contains(out, standby+" -> "+primary) {
 			t.Errorf("the group was not handed over: %s", out)
 		}
-		b.takenBy(writer)
-		s, err := b.Status(t.Context(), partner)
+		b.takenBy(primary)
+		s, err := b.Status(t.Context(), standby)
 		b.must(err)
-		b.must(b.SignalDaemon(partner, syscall.SIGKILL))
-		b.must(b.command(partner, "db", "leave", group, "--stopping", "--config", s.Configuration.File, "--node", partner))
-		b.stopServer(partner)
+		b.must(b.SignalDaemon(standby, syscall.SIGKILL))
+		b.must(b.command(standby, "db", "leave", group, "--stopping", "--config", s.Configuration.File, "--node", standby))
+		b.stopServer(standby)
 	}})
 }
 
@@ -141,9 +141,9 @@ func (m mySQL) mapping() string {
 	return "kind: mysql, socket: /srv/mysqld.sock, data: /srv/data, port: " + m.port()
 }
 
-func (m mySQL) readLog(b *bed, writer, dir string) []string {
+func (m mySQL) readLog(b *bed, primary, dir string) []string {
 	return []string{m.programs() + "/mysqlbinlog", "--no-defaults", "--read-from-remote-server", "--host=" + lab.VIP.String(), "--port=" + m.port(), "--user=reader",
-		"--raw", "--stop-never", "--connection-server-id=" + b.newServerID(), "--result-file=" + dir + "/", b.newestBinaryLog(writer)}
+		"--raw", "--stop-never", "--connection-server-id=" + b.newServerID(), "--result-file=" + dir + "/", b.newestBinaryLog(primary)}
 }
 
 func (m mySQL) followAndAnswer(b *bed, _ string) []string {
@@ -178,7 +178,7 @@ func (m mySQL) say(what phrase) []string {
 	for i := range said {
 		said[i] = words.Replace(said[i])
 	}
-	if what == spoilReplica || what == mendReplica || what == secretWrite {
+	if what == spoilReplica || what == fixReplica || what == secretWrite {
 		return slices.Insert(said, 0, "SET GLOBAL super_read_only = OFF")
 	}
 	return said

@@ -106,7 +106,7 @@ func playBehindHAProxy(t *testing.T, scene func(b *bed, o options, primary strin
 			t.Parallel()
 			o.protection = underLease
 			b := newBed(t, behindHAProxy{}, o)
-			last := scene(b, o, b.writer())
+			last := scene(b, o, b.primaryNode())
 			b.load.end()
 			acks := slices.DeleteFunc(b.acked(), func(a ack) bool { return a.past })
 			lost := b.rows(last).lost(acks)
@@ -232,7 +232,7 @@ func TestOperatingANodePort(t *testing.T) {
 	tier.Long(t)
 	b := newBed(t, behindHAProxy{}, options{postgresql: true, protection: underLease})
 	b.load.end()
-	primary := b.writer()
+	primary := b.primaryNode()
 	standby := lab.Other(primary)
 	b.portIsOnlyOn(standby, ":5001")
 	for _, args := range [][]string{{"status"}, {"doctor", "-c", b.ConfigFile(), "--node", primary}, {"check", "-c", b.ConfigFile(), "--node", primary}} {
@@ -261,7 +261,7 @@ func TestOperatingANodePort(t *testing.T) {
 	b.must(other.Close())
 	reload("port: 5002", "port: 5003")
 	b.await("the new port is open", func() bool {
-		primary = b.writer()
+		primary = b.primaryNode()
 		is, _ := b.serverBehind(appHost, zoneAddress[primary]+":5003")
 		return is == primary
 	})

@@ -149,7 +149,7 @@ func (b *bed) pace(writers int, d time.Duration) float64 {
 	}
 	done.Wait()
 	rate := float64(commits.Load()) / time.Since(from).Seconds()
-	b.awaitApplied(b.writer())
+	b.awaitApplied(b.primaryNode())
 	return rate
 }
 
@@ -161,10 +161,10 @@ func (b *bed) throughAddress() *sql.DB {
 }
 
 // awaitApplied writes a row, and waits until all members show it.
-func (b *bed) awaitApplied(writer string) {
+func (b *bed) awaitApplied(primary string) {
 	b.t.Helper()
 	id := beds.Add(1)
-	_, err := b.do(writer, fmt.Sprintf("INSERT INTO shop.odd VALUES (%d)", id))
+	_, err := b.do(primary, fmt.Sprintf("INSERT INTO shop.odd VALUES (%d)", id))
 	b.must(err)
 	for _, node := range b.servers {
 		b.await(node+" has applied all", func() bool {

@@ -163,7 +163,7 @@ func restartAfterPasswordChange(b *bed, primary, standby string) {
 	b.stopServer(primary) // the daemon starts it again
 	b.must(b.up(primary))
 	b.heartbeats(standby, 2) // the verdict from before the stop has the same cause
-	b.unpaired(standby, "while its server refuses the login")
+	b.withoutStandby(standby, "while its server refuses the login")
 	b.flows("without a synchronous standby") // until then commits do wait, which is an outage
 	b.awaitLoginVerdict(api.StateNoFailover)
 	b.blamesLogin(primary)

@@ -134,7 +134,7 @@ func (p patroni) pair(b *bed) error {
 		time.Sleep(patroniPoll)
 		return p.call(b, members[0], http.MethodGet, "/primary", "") == nil
 	})
-	if _, err := b.do(b.writer(), b.engine.say(accounts)[1:]...); err != nil { // Patroni has promoted it
+	if _, err := b.do(b.primaryNode(), b.engine.say(accounts)[1:]...); err != nil { // Patroni has promoted it
 		return err
 	}
 	b.must(os.WriteFile(b.file(members[1], "enabled"), nil, 0o644))

@@ -132,8 +132,8 @@ func (r *pgBackRest) start(b *bed) {
 	}
 }
 
-// backUp leaves it to pgBackRest to find the writer or a standby.
-func (r *pgBackRest) backUp(ctx context.Context, b *bed, _ string, onWriter, base bool) error {
+// backUp leaves it to pgBackRest to find the primary or a standby.
+func (r *pgBackRest) backUp(ctx context.Context, b *bed, _ string, onPrimary, base bool) error {
 	select {
 	case r.turn <- struct{}{}:
 		defer func() { <-r.turn }()
@@ -141,7 +141,7 @@ func (r *pgBackRest) backUp(ctx context.Context, b *bed, _ string, onWriter, bas
 		return context.Cause(ctx)
 	}
 	args := []string{"--stanza=shop", "--type=" + map[bool]string{true: "full", false: "diff"}[base], "--no-expire-auto", "backup"}
-	if !onWriter {
+	if !onPrimary {
 		args = append(args, "--backup-standby")
 	}
 	return b.runTool(ctx, appHost, r.command(b, "backup.conf", args...)...)
@@ -167,9 +167,9 @@ func (*pgBackRest) saysAhead(b *bed, host string) bool {
 	return strings.Contains(string(log), "forked off current database system timeline")
 }
 
-func (*pgBackRest) flush(b *bed, writer string) {
+func (*pgBackRest) flush(b *bed, primary string) {
 	b.t.Helper()
-	b.archives(writer, b.say(writer, rotateLog))
+	b.archives(primary, b.say(primary, rotateLog))
 }
 
 func (*pgBackRest) replay(*bed, string) {} // a standby reads the archive by itself

@@ -102,7 +102,7 @@ func (b *bed) startPooledClients(n int) *load {
 	for i := range n {
 		l.start(ctx, b, client{pooled: true, each: i == 0, dial: patience, answer: patience}, "")
 	}
-	b.awaitPooledWrites(l, b.writer())
+	b.awaitPooledWrites(l, b.primaryNode())
 	return l
 }
 

@@ -62,7 +62,7 @@ func (b *bed) newRepository(async string) (run func(host string, args ...string)
 		argv := append([]string{"setpriv", "--reuid=" + owner, "--regid=" + owner, "--init-groups"}, tool...)
 		b.must(b.runTool(b.t.Context(), host, append(argv, args...)...))
 	}
-	run(b.writer(), append(asPostgres, "stanza-create")...)
+	run(b.primaryNode(), append(asPostgres, "stanza-create")...)
 	for _, node := range b.servers {
 		b.insist(node, []string{
 			"ALTER SYSTEM SET archive_command = 'test ! -e /srv/down && " + strings.Join(tool, " ") + " archive-push %p'",
@@ -77,9 +77,9 @@ var asPostgres = []string{"--pg1-socket-path=/srv/run", "--pg1-user=postgres"}
 // movesWithBacklog leaves unarchived files on the writer at a switchover, and on the next one when its
 // power is cut. A restore across all three timelines has every row, without the dead machine.
 func movesWithBacklog(async string) befall {
-	return func(b *bed, writer, partner string) {
+	return func(b *bed, primary, standby string) {
 		pgBackRest := b.newRepository(async)
-		pgBackRest(writer, append(asPostgres, "--type=full", "backup")...)
+		pgBackRest(primary, append(asPostgres, "--type=full", "backup")...)
 		fallBehind := func(node string) {
 			b.must(os.WriteFile(b.file(node, "down"), nil, 0o644))
 			for range 2 {
@@ -88,25 +88,25 @@ func movesWithBacklog(async string) befall {
 			}
 			b.heartbeats(node, 2)
 		}
-		fallBehind(writer)
-		b.tells(writer, "the archiver fails on")
+		fallBehind(primary)
+		b.tells(primary, "the archiver fails on")
 		b.must(b.by.paired(b))
-		b.switchover(partner)
-		b.takenBy(partner)
+		b.switchover(standby)
+		b.takenBy(standby)
 		b.must(b.by.paired(b))
-		pgBackRest(partner, append(asPostgres, "check")...)
+		pgBackRest(standby, append(asPostgres, "check")...)
 
-		b.must(os.Remove(b.file(writer, "down")))
-		fallBehind(partner)
+		b.must(os.Remove(b.file(primary, "down")))
+		fallBehind(standby)
 		b.must(b.by.paired(b))
-		b.must(b.PowerOff(partner))
-		b.takenBy(writer)
+		b.must(b.PowerOff(standby))
+		b.takenBy(primary)
 		acks := b.acked()
-		_, err := b.do(writer, "SELECT pg_create_restore_point('after')")
+		_, err := b.do(primary, "SELECT pg_create_restore_point('after')")
 		b.must(err)
-		pgBackRest(writer, append(asPostgres, "check")...)
+		pgBackRest(primary, append(asPostgres, "check")...)
 		b.await("the archiver has caught up", func() bool {
-			ready, _ := filepath.Glob(b.file(writer, "data/pg_wal/archive_status/*.ready"))
+			ready, _ := filepath.Glob(b.file(primary, "data/pg_wal/archive_status/*.ready"))
 			return len(ready) == 0
 		})
 
@@ -124,7 +124,7 @@ func movesWithBacklog(async string) befall {
 			b.t.Errorf("the restore lacks %d of %d acknowledged writes", len(lost), len(acks))
 		}
 		b.removeServer(restoreHost)
-		b.must(os.Remove(b.file(partner, "down")))
+		b.must(os.Remove(b.file(standby, "down")))
 		b.whole()
 		b.needsNobody()
 	}
@@ -133,7 +133,7 @@ func movesWithBacklog(async string) befall {
 // movesBehindPool has a transaction open in PgBouncer: first it outlasts a switchover, then it ends
 // during one. After each, the pool writes again by itself.
 func movesBehindPool(mode, port string) befall {
-	return func(b *bed, writer, partner string) {
+	return func(b *bed, primary, standby string) {
 		program, err := postgres.PgBouncer()
 		b.must(err)
 		settings := strings.Replace(fmt.Sprintf(pgBouncerSettings, lab.VIP, port), "= transaction", "= "+mode, 1)
@@ -164,55 +164,55 @@ func movesBehindPool(mode, port string) befall {
 		b.must(open.QueryRowContext(ctx, "SELECT 'session ' || pg_backend_pid() || ' of app'").Scan(&session))
 		b.must(begin(nothing).Commit())
 		b.await("a switchover is refused for "+session, func() bool {
-			said, err := b.ask(partner, "switchover", group, "--to", partner)
+			said, err := b.ask(standby, "switchover", group, "--to", standby)
 			if err == nil {
 				b.t.Fatalf("the switchover has cut a transaction off: %s", said)
 			}
 			return strings.Contains(said+err.Error(), session)
 		})
-		b.stays(writer, "after a refused switchover")
+		b.stays(primary, "after a refused switchover")
 		b.must(begin(nothing).Commit())
 		b.must(b.by.paired(b))
 
 		committed := make(chan error)
 		time.AfterFunc(3*time.Second, func() { committed <- open.Commit() })
-		b.switchover(partner)
+		b.switchover(standby)
 		b.must(<-committed)
-		b.takenBy(partner)
+		b.takenBy(standby)
 		first, second := begin(nothing), begin(nothing) // both of the pool's connections
 		b.must(first.Commit())
 		b.must(second.Commit())
-		if got, err := b.do(partner, "SELECT count(*) FROM shop.odd WHERE id = "+port); got != "1" {
+		if got, err := b.do(standby, "SELECT count(*) FROM shop.odd WHERE id = "+port); got != "1" {
 			b.t.Errorf("the transaction that had begun is lost: %q, %v", got, err)
 		}
 	}
 }
 
-func failsOverPastObstacles(b *bed, writer, partner string) {
+func failsOverPastObstacles(b *bed, primary, standby string) {
 	for _, node := range b.servers {
 		b.insist(node, []string{"ALTER SYSTEM SET restore_command = 'sleep 600'", "SELECT pg_reload_conf()"})
 	}
-	b.must(b.PowerOff(writer))
-	b.takenBy(partner)
+	b.must(b.PowerOff(primary))
+	b.takenBy(standby)
 	b.whole()
-	defer b.begin(writer, blockApplier)()
-	b.say(partner, meetBlock)
-	b.tells(writer, "blocked by a query")
-	b.must(b.PowerOff(partner))
-	b.takenBy(writer)
+	defer b.begin(primary, blockApplier)()
+	b.say(standby, meetBlock)
+	b.tells(primary, "blocked by a query")
+	b.must(b.PowerOff(standby))
+	b.takenBy(primary)
 }
 
-func keepsDelay(b *bed, writer, partner string) {
-	b.say(partner, delayApplier)
-	b.unpaired(writer, "with a delayed standby")
+func keepsDelay(b *bed, primary, standby string) {
+	b.say(standby, delayApplier)
+	b.withoutStandby(primary, "with a delayed standby")
 	b.more(100)
-	applied := b.lastHeartbeat(partner)
-	b.must(b.PowerOff(partner))
-	b.must(b.PowerOn(partner))
-	b.tells(partner, "which recovery_min_apply_delay holds back")
-	b.noSwitchover(writer, partner, "to a delayed standby")
-	if delay, err := b.do(partner, "SELECT current_setting('recovery_min_apply_delay')"); delay != "1h" || b.lastHeartbeat(partner) > applied {
+	applied := b.lastHeartbeat(standby)
+	b.must(b.PowerOff(standby))
+	b.must(b.PowerOn(standby))
+	b.tells(standby, "which recovery_min_apply_delay holds back")
+	b.noSwitchover(primary, standby, "to a delayed standby")
+	if delay, err := b.do(standby, "SELECT current_setting('recovery_min_apply_delay')"); delay != "1h" || b.lastHeartbeat(standby) > applied {
 		b.t.Errorf("the delay is %q, %v, or the standby has applied commits early", delay, err)
 	}
-	b.insist(partner, []string{"ALTER SYSTEM RESET recovery_min_apply_delay", "SELECT pg_reload_conf()"})
+	b.insist(standby, []string{"ALTER SYSTEM RESET recovery_min_apply_delay", "SELECT pg_reload_conf()"})
 }

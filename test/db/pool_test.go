@@ -87,7 +87,7 @@ func (b *bed) useUpConnections(node string) {
 			conn, err := db.Conn(login)
 			cancel()
 			if isCrowded(err) {
-				p.count(map[bool]achievement{true: writerRefused, false: partnerRefused}[b.lastWriter() == node])
+				p.count(map[bool]achievement{true: primaryRefused, false: standbyRefused}[b.lastWriter() == node])
 				return nil
 			}
 			if b.engine.refuses(err) || !b.Powered(node) {

@@ -31,7 +31,7 @@ func TestPostgreSQL(t *testing.T) {
 			continue
 		}
 		if s.name[:2] == "12" {
-			s.befall = tablespaceOnTheWriterAlone
+			s.befall = tablespaceOnThePrimaryAlone
 		}
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
@@ -41,25 +41,25 @@ func TestPostgreSQL(t *testing.T) {
 	}
 }
 
-// tablespaceOnTheWriterAlone is how a standby fails to apply: no row of its own can be in the way,
+// tablespaceOnThePrimaryAlone is how a standby fails to apply: no row of its own can be in the way,
 // but it ends when the log names a directory that its machine lacks.
-func tablespaceOnTheWriterAlone(b *bed, writer, partner string) {
+func tablespaceOnThePrimaryAlone(b *bed, primary, standby string) {
 	makeRoom := func(node string) {
 		b.must(exec.Command("install", "-d", "-o", postgres.Owner(), b.file(node, "space")).Run())
 	}
-	makeRoom(writer)
+	makeRoom(primary)
 	if b.production != nil { // the further replica and the judge's restore apply the same log
 		makeRoom(appHost)
 		makeRoom(restoreHost)
 	}
-	_, err := b.do(writer, "CREATE TABLESPACE odd LOCATION '"+private+"/space'", "DROP TABLESPACE odd")
+	_, err := b.do(primary, "CREATE TABLESPACE odd LOCATION '"+private+"/space'", "DROP TABLESPACE odd")
 	b.must(err)
-	b.saysNo(writer, partner, "although it can't apply")
-	b.noSwitchover(writer, partner, "to a partner that can't apply")
+	b.saysNo(primary, standby, "although it can't apply")
+	b.noSwitchover(primary, standby, "to a partner that can't apply")
 	b.more(300)
-	b.must(b.PowerOff(writer))
-	b.refuses(partner, writer)
-	makeRoom(partner)
+	b.must(b.PowerOff(primary))
+	b.refuses(standby, primary)
+	makeRoom(standby)
 }
 
 // postgreSQL is Debian's. more is added to the settings of both servers.
@@ -186,14 +186,14 @@ func (p postgreSQL) readLog(_ *bed, _, dir string) []string {
 	return []string{p.programs() + "/pg_receivewal", "--host=" + lab.VIP.String(), "--username=reader", "--synchronous", "--no-loop", "--directory=" + dir}
 }
 
-// followAndAnswer takes the name that the writer waits for, as a standby does whose settings were
-// copied from the partner's.
-func (p postgreSQL) followAndAnswer(b *bed, writer string) []string {
+// followAndAnswer takes the name that the primary waits for, as a standby does whose settings were
+// copied from the standby's.
+func (p postgreSQL) followAndAnswer(b *bed, primary string) []string {
 	b.t.Helper()
 	var name string
 	b.await("the writer waits for a standby", func() bool {
 		var err error
-		name, err = b.do(writer, "SELECT application_name FROM pg_stat_replication WHERE sync_state IN ('sync', 'quorum')")
+		name, err = b.do(primary, "SELECT application_name FROM pg_stat_replication WHERE sync_state IN ('sync', 'quorum')")
 		return err == nil
 	})
 	return p.copyFrom(lab.VIP, name)
@@ -239,21 +239,21 @@ func (p postgreSQL) say(what phrase) []string {
 			"CREATE TABLE shop.orders (id bigint NOT NULL)", "CREATE INDEX ON shop.orders (id)", "CREATE TABLE shop.odd (id int PRIMARY KEY)",
 			"GRANT SELECT, INSERT, UPDATE ON ALL TABLES IN SCHEMA shop TO app",
 		},
-		whoAreYou:   {"SELECT coalesce(current_setting('lab.node', true), current_setting('cluster_name'))"}, // Patroni sets cluster_name
-		waitAndOpen: {"ALTER SYSTEM SET synchronous_standby_names = 'by_hand'", "SELECT pg_reload_conf()"},
-		closed:      {"SELECT (pg_is_in_recovery() OR current_setting('listen_addresses') = '')::int"},
-		holdApplier: {"SELECT pg_wal_replay_pause()"},
-		freeApplier: {"SELECT pg_wal_replay_resume()"},
-		bounceCopy:  {"SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity WHERE backend_type = 'walreceiver'"},
-		spoilWriter: {"INSERT INTO shop.odd VALUES (1)"},
-		slowRead:    {"SELECT pg_sleep(60) FROM shop.orders"},
-		backup:      {"SELECT pg_backup_start('test')", "SELECT pg_sleep(60)"},
-		prepare:     {"BEGIN", "INSERT INTO shop.odd VALUES (5)", "PREPARE TRANSACTION 'x'"},
-		settle:      {"COMMIT PREPARED 'x'"},
-		waitOff:     {"ALTER SYSTEM SET synchronous_standby_names = ''", "SELECT pg_reload_conf()"},
-		waitBriefly: {"ALTER SYSTEM SET synchronous_commit = local", "SELECT pg_reload_conf()"}, // it has no time-out
-		slowWrite:   {"BEGIN", "INSERT INTO shop.odd VALUES (2)", "SELECT pg_sleep(60)"},
-		secretWrite: {"INSERT INTO shop.odd VALUES (" + secretValue + ")"},
+		whoAreYou:    {"SELECT coalesce(current_setting('lab.node', true), current_setting('cluster_name'))"}, // Patroni sets cluster_name
+		waitAndOpen:  {"ALTER SYSTEM SET synchronous_standby_names = 'by_hand'", "SELECT pg_reload_conf()"},
+		closed:       {"SELECT (pg_is_in_recovery() OR current_setting('listen_addresses') = '')::int"},
+		holdApplier:  {"SELECT pg_wal_replay_pause()"},
+		freeApplier:  {"SELECT pg_wal_replay_resume()"},
+		bounceCopy:   {"SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity WHERE backend_type = 'walreceiver'"},
+		spoilPrimary: {"INSERT INTO shop.odd VALUES (1)"},
+		slowRead:     {"SELECT pg_sleep(60) FROM shop.orders"},
+		backup:       {"SELECT pg_backup_start('test')", "SELECT pg_sleep(60)"},
+		prepare:      {"BEGIN", "INSERT INTO shop.odd VALUES (5)", "PREPARE TRANSACTION 'x'"},
+		settle:       {"COMMIT PREPARED 'x'"},
+		waitOff:      {"ALTER SYSTEM SET synchronous_standby_names = ''", "SELECT pg_reload_conf()"},
+		waitBriefly:  {"ALTER SYSTEM SET synchronous_commit = local", "SELECT pg_reload_conf()"}, // it has no time-out
+		slowWrite:    {"BEGIN", "INSERT INTO shop.odd VALUES (2)", "SELECT pg_sleep(60)"},
+		secretWrite:  {"INSERT INTO shop.odd VALUES (" + secretValue + ")"},
 		purgeLogs: {"ALTER SYSTEM SET wal_keep_size = 0", "ALTER SYSTEM SET max_slot_wal_keep_size = 0", "SELECT pg_reload_conf()", "SELECT pg_switch_wal()", "CHECKPOINT",
 			"SELECT pg_sleep(1)", "SELECT pg_switch_wal()", "CHECKPOINT", // the checkpointer reads the settings a little later
 			// Otherwise any later checkpoint would remove what a new copy needs, too.

@@ -39,15 +39,15 @@ type backupTools interface {
 	// start starts the programs that run all the time.
 	start(b *bed)
 	// backUp takes a backup of a member. A base backup is the one that restore uses from then on.
-	backUp(ctx context.Context, b *bed, node string, onWriter, base bool) error
+	backUp(ctx context.Context, b *bed, node string, onPrimary, base bool) error
 	// restore starts a server from the base backup, on a machine that is no member.
 	restore(b *bed, host string)
 	// follow has a restored server replicate from the address.
 	follow(b *bed, host string)
 	// saysAhead reports whether such a replica has stopped because it has more than its source.
 	saysAhead(b *bed, host string) bool
-	// flush returns when the archive has all that the writer has logged so far.
-	flush(b *bed, writer string)
+	// flush returns when the archive has all that the primary has logged so far.
+	flush(b *bed, primary string)
 	// replay has a restored server apply the archive. It may go on after the return.
 	replay(b *bed, host string)
 }
@@ -81,10 +81,10 @@ type production struct {
 type achievement string
 
 const (
-	writerBackedUp  achievement = "backups of the writer"
-	partnerBackedUp achievement = "backups of a replica"
-	writerRefused   achievement = "connections that the writer refused"
-	partnerRefused  achievement = "connections that a replica refused"
+	primaryBackedUp achievement = "backups of the writer"
+	standbyBackedUp achievement = "backups of a replica"
+	primaryRefused  achievement = "connections that the writer refused"
+	standbyRefused  achievement = "connections that a replica refused"
 )
 
 func (p *production) count(what achievement) {
@@ -152,10 +152,10 @@ func (b *bed) linkStore(host string) { b.must(os.Symlink(b.production.dir, b.fil
 // startProduction returns when all companions are at work.
 func (b *bed) startProduction() {
 	b.t.Helper()
-	p, writer := b.production, b.writer()
+	p, primary := b.production, b.primaryNode()
 	defer b.timed("companions started")()
 	p.tools.start(b)
-	b.takeBaseBackup(writer)
+	b.takeBaseBackup(primary)
 	for _, node := range b.servers {
 		p.repeat("the backups of "+node, retryPause, func(ctx context.Context) error { return b.backUpOnce(ctx, node) })
 	}
@@ -165,18 +165,18 @@ func (b *bed) startProduction() {
 	for _, node := range b.servers {
 		b.useUpConnections(node)
 	}
-	b.achieves(nil, writerRefused, partnerRefused)
+	b.achieves(nil, primaryRefused, standbyRefused)
 	p.archived = sizeOf(filepath.Join(p.dir, "archive"))
 	b.must(b.by.paired(b))
 }
 
-func (b *bed) takeBaseBackup(writer string) {
+func (b *bed) takeBaseBackup(primary string) {
 	b.t.Helper()
 	var last error
-	err := b.awaited("a base backup of "+writer, func() bool {
+	err := b.awaited("a base backup of "+primary, func() bool {
 		ctx, cancel := context.WithTimeout(b.t.Context(), b.patience())
 		defer cancel()
-		last = b.production.tools.backUp(ctx, b, writer, true, true)
+		last = b.production.tools.backUp(ctx, b, primary, true, true)
 		return last == nil
 	})
 	if err != nil {
@@ -194,7 +194,7 @@ func (b *bed) backUpOnce(ctx context.Context, node string) error {
 		err = b.production.tools.backUp(ctx, b, node, writes, false)
 	}
 	if err == nil {
-		b.production.count(map[bool]achievement{true: writerBackedUp, false: partnerBackedUp}[writes])
+		b.production.count(map[bool]achievement{true: primaryBackedUp, false: standbyBackedUp}[writes])
 	}
 	return err
 }
@@ -215,9 +215,9 @@ func (b *bed) pauseBackups() (resume func()) {
 
 // withOwnBackups plays a scenario that stages a backup's locks itself, and expects to be told of these.
 func withOwnBackups(play befall) befall {
-	return func(b *bed, writer, partner string) {
+	return func(b *bed, primary, standby string) {
 		defer b.pauseBackups()()
-		play(b, writer, partner)
+		play(b, primary, standby)
 	}
 }
 
@@ -280,7 +280,7 @@ func (b *bed) achieves(before map[achievement]int, all ...achievement) {
 
 // judgeProduction checks, on a pair that is whole again, that every companion works and that the
 // status asks nothing of a person. It returns a note for the table.
-func (b *bed) judgeProduction(writer string) string {
+func (b *bed) judgeProduction(primary string) string {
 	b.t.Helper()
 	p := b.production
 	defer b.timed("companions judged")()
@@ -288,47 +288,47 @@ func (b *bed) judgeProduction(writer string) string {
 	b.load.eased.Store(true) // the judge's own server needs the processors
 	defer b.load.eased.Store(false)
 	if p.logHasGap {
-		b.takeBaseBackup(writer)
+		b.takeBaseBackup(primary)
 	} else {
-		b.replicaFollows(writer)
+		b.replicaFollows(primary)
 	}
-	b.archiveIsWhole(writer)
+	b.archiveIsWhole(primary)
 	if size := sizeOf(filepath.Join(p.dir, "archive")); size <= p.archived {
 		b.t.Errorf("the archive has %d bytes, and had %d before the fault", size, p.archived)
 	}
-	b.achieves(before, writerBackedUp, partnerBackedUp, writerRefused, partnerRefused)
+	b.achieves(before, primaryBackedUp, standbyBackedUp, primaryRefused, standbyRefused)
 	b.poolIsAtItsLimit()
 	b.needsNobody()
 	after := p.counted()
-	note := fmt.Sprintf("(production: %d backups, %d connections refused", after[writerBackedUp]+after[partnerBackedUp], after[writerRefused]+after[partnerRefused])
+	note := fmt.Sprintf("(production: %d backups, %d connections refused", after[primaryBackedUp]+after[standbyBackedUp], after[primaryRefused]+after[standbyRefused])
 	if p.wasAhead || p.logHasGap {
 		note += "; the further replica needs a new copy"
 	}
 	return note + ")"
 }
 
-// replicaFollows waits until the further replica has every acknowledged write that the writer has.
-// The only excuse is the one in docs/database-replicas.md: it had received more than the new writer.
-func (b *bed) replicaFollows(writer string) {
+// replicaFollows waits until the further replica has every acknowledged write that the primary has.
+// The only excuse is the one in docs/database-replicas.md: it had received more than the new primary.
+func (b *bed) replicaFollows(primary string) {
 	b.t.Helper()
-	p, acks := b.production, b.keptBy(writer)
+	p, acks := b.production, b.keptBy(primary)
 	b.await("the further replica has every acknowledged write, or more than the writer", func() bool {
 		there := b.rows(appHost)
 		if len(there.lost(acks)) == 0 {
 			return true
 		}
-		p.wasAhead = p.wasAhead || p.tools.saysAhead(b, appHost) || b.hasForeignRow(there, writer)
+		p.wasAhead = p.wasAhead || p.tools.saysAhead(b, appHost) || b.hasForeignRow(there, primary)
 		time.Sleep(200 * time.Millisecond)
 		return p.wasAhead
 	})
 }
 
-// hasForeignRow reports whether some rows have one that the writer lacks. A commit that waits for the
-// partner is in the log before the writer shows it, so the writer is asked after later commits ended.
-func (b *bed) hasForeignRow(there rows, writer string) bool {
+// hasForeignRow reports whether some rows have one that the primary lacks. A commit that waits for the
+// standby is in the log before the primary shows it, so the primary is asked after later commits ended.
+func (b *bed) hasForeignRow(there rows, primary string) bool {
 	b.t.Helper()
 	b.more(20)
-	have := b.rows(writer)
+	have := b.rows(primary)
 	for id := range there {
 		if have[id] == 0 {
 			return true
@@ -338,10 +338,10 @@ func (b *bed) hasForeignRow(there rows, writer string) bool {
 }
 
 // keptBy are the acknowledged writes that a server has. Whether it lacks any is judged elsewhere.
-func (b *bed) keptBy(writer string) (kept []ack) {
+func (b *bed) keptBy(primary string) (kept []ack) {
 	b.t.Helper()
 	acks := b.acked()
-	have := b.rows(writer)
+	have := b.rows(primary)
 	for _, a := range acks {
 		if have[a.id] > 0 {
 			kept = append(kept, a)
@@ -352,10 +352,10 @@ func (b *bed) keptBy(writer string) (kept []ack) {
 
 // archiveIsWhole restores the backup from before the fault, applies the archive, and looks for every
 // acknowledged write.
-func (b *bed) archiveIsWhole(writer string) {
+func (b *bed) archiveIsWhole(primary string) {
 	b.t.Helper()
-	tools, acks := b.production.tools, b.keptBy(writer)
-	tools.flush(b, writer)
+	tools, acks := b.production.tools, b.keptBy(primary)
+	tools.flush(b, primary)
 	tools.restore(b, restoreHost)
 	tools.replay(b, restoreHost)
 	var restored rows
@@ -395,15 +395,15 @@ func (b *bed) needsNobody() {
 	}
 }
 
-// purge deletes a writer's older logs. In production a DBA first waits for the archive and the
+// purge deletes a primary's older logs. In production a DBA first waits for the archive and the
 // further replica.
-func (b *bed) purge(writer string) {
+func (b *bed) purge(primary string) {
 	b.t.Helper()
 	if b.production != nil {
-		b.replicaFollows(writer)
-		b.production.tools.flush(b, writer)
+		b.replicaFollows(primary)
+		b.production.tools.flush(b, primary)
 	}
-	b.say(writer, purgeLogs)
+	b.say(primary, purgeLogs)
 }
 
 // TestProduction plays one scenario in production, whatever the flags. A planned move gives the further
@@ -411,12 +411,12 @@ func (b *bed) purge(writer string) {
 func TestProduction(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	playOn(t, onAll, 0, builtIn{}, scenario{name: "a switchover and a crash in production", o: options{production: true}, befall: func(b *bed, writer, partner string) {
-		b.switchover(partner)
-		b.takenBy(partner)
+	playOn(t, onAll, 0, builtIn{}, scenario{name: "a switchover and a crash in production", o: options{production: true}, befall: func(b *bed, primary, standby string) {
+		b.switchover(standby)
+		b.takenBy(standby)
 		b.hasAll(appHost)
 		b.must(b.by.paired(b))
-		b.must(b.PowerOff(partner))
-		b.takenBy(writer)
+		b.must(b.PowerOff(standby))
+		b.takenBy(primary)
 	}})
 }

@@ -68,15 +68,15 @@ func playOn(t *testing.T, long, short kinds, by manager, s scenario) {
 
 // inTurn plays several faults on one bed, which is made whole and judged between them.
 func inTurn(faults ...befall) befall {
-	return func(b *bed, writer, partner string) {
+	return func(b *bed, primary, standby string) {
 		for i, fault := range faults {
 			if i > 0 {
 				b.whole()
-				writer = b.flows("between two faults")
-				partner = lab.Other(writer)
-				b.isComplete(writer)
+				primary = b.flows("between two faults")
+				standby = lab.Other(primary)
+				b.isComplete(primary)
 			}
-			fault(b, writer, partner)
+			fault(b, primary, standby)
 		}
 	}
 }
@@ -105,20 +105,20 @@ func TestProof(t *testing.T) {
 		{"43 a stranger acknowledges, never alone", onAll, 0, options{alone: "never"}, answering},
 		{"43 a stranger acknowledges during maintenance", onAll, 0, options{alone: "never"}, evictedInMaintenance},
 		{"44 readers of the log, and host names", onAll, 0, options{names: true}, readersChangeNothing},
-		{"45 a filter on the partner", withBinaryLog, 0, options{}, filterOnPartner},
+		{"45 a filter on the partner", withBinaryLog, 0, options{}, filterOnStandby},
 		{"45 a filter on the partner, never alone", withBinaryLog, 0, options{alone: "never"}, filterWhileNeverAlone},
 		{"45 a standby keeps replicating with an errant transaction", onMySQL, 0, options{}, errantWhileReplicating},
 		{"46 commits aren't synced", onAll, 0, options{}, syncIsSwitchedOff},
 		{"47 writer returns with an older backup", onAll, 0, options{}, returnsWithBackup},
 		{"47 writer returns with an empty disk", onAll, 0, options{}, returnsEmpty},
-		{"48 old writer returns to an archive", onPostgreSQL, 0, options{alone: patient, archive: true}, oldWriterMeetsArchive},
+		{"48 old writer returns to an archive", onPostgreSQL, 0, options{alone: patient, archive: true}, oldPrimaryMeetsArchive},
 		{"49 third member has commits that nobody acknowledged", onAll, 0, options{alone: patient, third: true}, thirdHasTail},
 
 		{"50 readers, no log, an older backup", 0, onMariaDB, options{names: true}, inTurn(readersChangeNothing, logIsSwitchedOff, returnsWithBackup)},
-		{"50 a stopped applier, a filter", 0, onMySQL, options{}, inTurn(applierIsStopped, filterOnPartner)},
-		{"50 an archive, a started backup", 0, onPostgreSQL, options{alone: patient, archive: true}, inTurn(oldWriterMeetsArchive, backup)},
+		{"50 a stopped applier, a filter", 0, onMySQL, options{}, inTurn(applierIsStopped, filterOnStandby)},
+		{"50 an archive, a started backup", 0, onPostgreSQL, options{alone: patient, archive: true}, inTurn(oldPrimaryMeetsArchive, backup)},
 	} {
 		playOn(t, tt.long, tt.short, builtIn{}, scenario{name: tt.name, o: tt.o, befall: tt.befall})
 	}
-	playOn(t, onAll, 0, builtIn{}, scenario{name: "47 lone writer returns with an older backup", accepted: true, befall: loneWriterReturnsWithBackup})
+	playOn(t, onAll, 0, builtIn{}, scenario{name: "47 lone writer returns with an older backup", accepted: true, befall: lonePrimaryReturnsWithBackup})
 }

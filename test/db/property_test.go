@@ -33,63 +33,63 @@ type change struct {
 	do       befall
 }
 
-func onWriter(what phrase) befall {
-	return func(b *bed, writer, _ string) { b.insist(writer, b.engine.say(what)) }
+func onPrimary(what phrase) befall {
+	return func(b *bed, primary, _ string) { b.insist(primary, b.engine.say(what)) }
 }
 
-func onPartner(what phrase) befall {
-	return func(b *bed, _, partner string) { b.insist(partner, b.engine.say(what)) }
+func onStandby(what phrase) befall {
+	return func(b *bed, _, standby string) { b.insist(standby, b.engine.say(what)) }
 }
 
 var extraClients = []change{
-	{"a reader of the log", onAll, true, func(b *bed, writer, _ string) { b.startReader(toolHost, writer) }},
-	{"a reader on the partner's machine", onAll, true, func(b *bed, writer, partner string) { b.startReader(partner, writer) }},
-	{"a stranger that acknowledges", onAll, true, func(b *bed, writer, partner string) { b.startAnswering(writer, partner) }},
-	{"a started backup of the partner", onAll, true, func(b *bed, writer, partner string) { b.startBackup(writer, partner) }},
+	{"a reader of the log", onAll, true, func(b *bed, primary, _ string) { b.startReader(toolHost, primary) }},
+	{"a reader on the partner's machine", onAll, true, func(b *bed, primary, standby string) { b.startReader(standby, primary) }},
+	{"a stranger that acknowledges", onAll, true, func(b *bed, primary, standby string) { b.startAnswering(primary, standby) }},
+	{"a started backup of the partner", onAll, true, func(b *bed, primary, standby string) { b.startBackup(primary, standby) }},
 }
 
 var settingChanges = []change{
-	{"a lock in the applier's way", onPostgreSQL, false, func(b *bed, writer, partner string) {
+	{"a lock in the applier's way", onPostgreSQL, false, func(b *bed, primary, standby string) {
 		// A standby whose applier waits can't take the new name that a stranger has cost it, and the next commit would wait.
-		b.heartbeats(writer, 2)
-		b.await(partner+" may take over", func() bool { return mayTakeOver(b.standing(writer), partner) })
-		b.t.Cleanup(b.begin(partner, blockApplier))
-		b.say(writer, meetBlock)
+		b.heartbeats(primary, 2)
+		b.await(standby+" may take over", func() bool { return mayTakeOver(b.memberState(primary), standby) })
+		b.t.Cleanup(b.begin(standby, blockApplier))
+		b.say(primary, meetBlock)
 	}},
-	{"a row in the applier's way", withBinaryLog, false, func(b *bed, writer, partner string) {
-		b.insist(partner, b.engine.say(spoilReplica))
-		b.say(writer, spoilWriter)
+	{"a row in the applier's way", withBinaryLog, false, func(b *bed, primary, standby string) {
+		b.insist(standby, b.engine.say(spoilReplica))
+		b.say(primary, spoilPrimary)
 	}},
-	{"an administrator's write on the partner", withBinaryLog, false, func(b *bed, _, partner string) { b.say(partner, secretWrite) }},
-	{"clients that don't wait", onPostgreSQL, false, onWriter(clientsDontWait)},
-	{"no log", withBinaryLog, false, func(b *bed, writer, _ string) { b.breakLog(writer)() }},
-	{"a filter", withBinaryLog, false, onPartner(filterOn)},
-	{"a delayed applier", onAll, false, onPartner(delayApplier)},
-	{"a stopped applier", onAll, true, onPartner(holdApplier)},
-	{"a restart of replication", onAll, true, onPartner(bounceCopy)},
-	{"a partner that doesn't acknowledge", onAll, false, onPartner(stopAnswering)},
-	{"no sync on the partner", onAll, false, onPartner(syncOff)},
-	{"no sync on the writer", onAll, false, onWriter(syncOff)},
-	{"a short wait", onAll, false, onWriter(waitBriefly)},
-	{"no wait", onAll, false, onWriter(waitOff)},
-	{"a crash of the partner's server", onAll, true, func(b *bed, _, partner string) { b.signalServer(partner, syscall.SIGKILL) }},
+	{"an administrator's write on the partner", withBinaryLog, false, func(b *bed, _, standby string) { b.say(standby, secretWrite) }},
+	{"clients that don't wait", onPostgreSQL, false, onPrimary(clientsDontWait)},
+	{"no log", withBinaryLog, false, func(b *bed, primary, _ string) { b.breakLog(primary)() }},
+	{"a filter", withBinaryLog, false, onStandby(filterOn)},
+	{"a delayed applier", onAll, false, onStandby(delayApplier)},
+	{"a stopped applier", onAll, true, onStandby(holdApplier)},
+	{"a restart of replication", onAll, true, onStandby(bounceCopy)},
+	{"a partner that doesn't acknowledge", onAll, false, onStandby(stopAnswering)},
+	{"no sync on the partner", onAll, false, onStandby(syncOff)},
+	{"no sync on the writer", onAll, false, onPrimary(syncOff)},
+	{"a short wait", onAll, false, onPrimary(waitBriefly)},
+	{"no wait", onAll, false, onPrimary(waitOff)},
+	{"a crash of the partner's server", onAll, true, func(b *bed, _, standby string) { b.signalServer(standby, syscall.SIGKILL) }},
 }
 
 var linkChanges = []change{
-	{"a link that was cut for a second", onAll, true, func(b *bed, writer, partner string) {
-		b.must(b.Cut(lab.Between(writer, partner)...))
+	{"a link that was cut for a second", onAll, true, func(b *bed, primary, standby string) {
+		b.must(b.Cut(lab.Between(primary, standby)...))
 		time.Sleep(time.Second)
 		b.must(b.Heal())
 	}},
-	{"a lossy link", onAll, false, func(b *bed, writer, partner string) { b.must(b.Cut(lab.Lossy(writer, partner, 10)...)) }},
-	{"no link to the arbiter", onAll, false, func(b *bed, _, partner string) { b.must(b.Cut(lab.Between(partner, "arb")...)) }},
-	{"a firewall against replication", onAll, false, func(b *bed, writer, partner string) {
-		n, _ := lab.NodeNamed(partner)
-		_, err := b.RunOn(b.t.Context(), writer, "nft", fmt.Sprintf(
+	{"a lossy link", onAll, false, func(b *bed, primary, standby string) { b.must(b.Cut(lab.Lossy(primary, standby, 10)...)) }},
+	{"no link to the arbiter", onAll, false, func(b *bed, _, standby string) { b.must(b.Cut(lab.Between(standby, "arb")...)) }},
+	{"a firewall against replication", onAll, false, func(b *bed, primary, standby string) {
+		n, _ := lab.NodeNamed(standby)
+		_, err := b.RunOn(b.t.Context(), primary, "nft", fmt.Sprintf(
 			"add table ip test; add chain ip test out { type filter hook output priority 0; }; add rule ip test out ip daddr %s tcp sport %s drop", n.Addr, b.engine.port()))
 		b.must(err)
 	}},
-	{"no link to the partner", onAll, false, func(b *bed, writer, partner string) { b.must(b.Cut(lab.OneWay(writer, partner)...)) }},
+	{"no link to the partner", onAll, false, func(b *bed, primary, standby string) { b.must(b.Cut(lab.OneWay(primary, standby)...)) }},
 }
 
 // round is all that a seed decides.
@@ -134,34 +134,34 @@ func (r round) String() string {
 // play reports whether the status said "may take over". The first one that does is put to the test,
 // so a busy machine changes when the power is cut, and not what must hold.
 func (r round) play(b *bed) (yes bool) {
-	writer := b.writer()
-	partner := lab.Other(writer)
+	primary := b.primaryNode()
+	standby := lab.Other(primary)
 	for _, c := range r.changes {
-		c.do(b, writer, partner)
+		c.do(b, primary, standby)
 	}
-	b.heartbeats(writer, 2)
+	b.heartbeats(primary, 2)
 	watch := time.Duration(b.often(1, 8)) * heartbeat
 	if r.harmless() {
 		watch = patience
 	}
-	for end := time.Now().Add(watch); !mayTakeOver(b.standing(r.asked), partner); time.Sleep(50 * time.Millisecond) {
+	for end := time.Now().Add(watch); !mayTakeOver(b.memberState(r.asked), standby); time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(end) {
 			if r.harmless() {
-				b.t.Errorf("%s may not take over after harmless changes: %+v", partner, b.standing(r.asked))
+				b.t.Errorf("%s may not take over after harmless changes: %+v", standby, b.memberState(r.asked))
 			}
 			return false
 		}
 	}
-	b.must(b.PowerOff(writer))
+	b.must(b.PowerOff(primary))
 	b.must(b.Heal())
 	if b.never {
 		// The new primary's commits will wait for good. mysqldump's FLUSH TABLES would queue behind
 		// them, and the query that counts the rows behind that.
 		defer b.pauseBackups()()
 	}
-	b.opens(partner)
+	b.opens(standby)
 	b.load.end()
-	b.isComplete(partner)
+	b.isComplete(standby)
 	return true
 }
 

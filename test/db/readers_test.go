@@ -42,26 +42,26 @@ func (b *bed) readersAreOn(node string) (epoch uint64) {
 	return epoch
 }
 
-func TestReadersLeaveAPartnerThatLags(t *testing.T) {
+func TestReadersLeaveAStandbyThatLags(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	playOn(t, onAll, 0, withReaders{}, scenario{name: "readers leave a partner that lags, and return", befall: func(b *bed, writer, partner string) {
-		b.readersAreOn(partner)
-		epoch := b.epoch(writer)
-		release := b.begin(partner, blockApplier)
-		b.say(writer, meetBlock)
-		b.readersAreOn(writer)
-		if d := b.standing(writer); d.Partner != partner {
+	playOn(t, onAll, 0, withReaders{}, scenario{name: "readers leave a partner that lags, and return", befall: func(b *bed, primary, standby string) {
+		b.readersAreOn(standby)
+		epoch := b.epoch(primary)
+		release := b.begin(standby, blockApplier)
+		b.say(primary, meetBlock)
+		b.readersAreOn(primary)
+		if d := b.memberState(primary); d.Standby != standby {
 			b.t.Fatalf("the readers moved because the partner was dropped, not for its lag: %+v", d)
 		}
 		release()
-		b.readersAreOn(partner)
-		b.sameEpoch(writer, epoch)
+		b.readersAreOn(standby)
+		b.sameEpoch(primary, epoch)
 
-		before := b.readersAreOn(partner)
-		b.mustAsk(partner, "db", "rebuild", group)
+		before := b.readersAreOn(standby)
+		b.mustAsk(standby, "db", "rebuild", group)
 		b.must(b.by.paired(b))
-		if after := b.readersAreOn(partner); after > before+2 {
+		if after := b.readersAreOn(standby); after > before+2 {
 			b.t.Errorf("the readers moved %d times for one new copy", after-before)
 		}
 	}})

@@ -19,15 +19,15 @@ func TestAFurtherReplicaFollowsTheAddress(t *testing.T) {
 	}
 	t.Parallel()
 	b := newBed(t, builtIn{}, options{})
-	writer, third := b.writer(), "arb"
+	primary, third := b.primaryNode(), "arb"
 	b.must(mariaDB{}.furnish(b.Own(third, private), lab.Node{Name: third, Priority: 77}))
 	copying := []string{"mariadb-backup", "--no-defaults", "--user=root", "--socket=" + private + "/mysqld.sock", "--target-dir=" + private + "/third"}
 	for _, stage := range [][]string{{"--backup", "--datadir=" + private + "/data"}, {"--prepare"}} {
-		if _, err := b.RunOn(t.Context(), writer, append(copying, stage...)...); err != nil {
+		if _, err := b.RunOn(t.Context(), primary, append(copying, stage...)...); err != nil {
 			t.Fatal(err)
 		}
 	}
-	b.must(os.CopyFS(b.file(third, "data"), os.DirFS(b.file(writer, "third"))))
+	b.must(os.CopyFS(b.file(third, "data"), os.DirFS(b.file(primary, "third"))))
 	named, err := filepath.Glob(b.file(third, "data", "*_binlog_info")) // by the release
 	if err != nil || len(named) != 1 {
 		t.Fatalf("where the copy ends: %v, %v", named, err)
@@ -39,7 +39,7 @@ func TestAFurtherReplicaFollowsTheAddress(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.must(b.up(third))
-	_, err = b.do(writer, "CREATE USER further@'%' IDENTIFIED BY 'its own'", "GRANT REPLICATION SLAVE ON *.* TO further@'%'")
+	_, err = b.do(primary, "CREATE USER further@'%' IDENTIFIED BY 'its own'", "GRANT REPLICATION SLAVE ON *.* TO further@'%'")
 	b.must(err)
 	_, err = b.do(third, "SET GLOBAL gtid_slave_pos = '"+fields[len(fields)-1]+"'",
 		"CHANGE MASTER TO MASTER_HOST = '"+lab.VIP.String()+"', MASTER_PORT = 3306, MASTER_USER = 'further', MASTER_PASSWORD = 'its own', "+
@@ -52,7 +52,7 @@ func TestAFurtherReplicaFollowsTheAddress(t *testing.T) {
 		b.await("the further replica has every acknowledged write "+when, func() bool { return len(b.rows(third).lost(acks)) == 0 })
 	}
 	has("at the beginning")
-	b.must(b.PowerOff(writer))
-	b.takenBy(lab.Other(writer))
+	b.must(b.PowerOff(primary))
+	b.takenBy(lab.Other(primary))
 	has("after the writer died")
 }

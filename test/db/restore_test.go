@@ -159,14 +159,14 @@ func (b *bed) rebuilds(node string, says string, flags ...string) {
 func TestANewDisk(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	playOn(t, onAll, 0, builtIn{}, scenario{name: "the partner gets a new, empty disk", befall: func(b *bed, writer, partner string) {
-		epoch := b.epoch(writer)
-		b.must(b.PowerOff(partner))
-		b.shell("", `find "$0" -mindepth 1 ! -name postgresql.conf -delete`, b.file(partner, "data"))
-		b.must(b.PowerOn(partner))
-		b.rebuild(partner)
+	playOn(t, onAll, 0, builtIn{}, scenario{name: "the partner gets a new, empty disk", befall: func(b *bed, primary, standby string) {
+		epoch := b.epoch(primary)
+		b.must(b.PowerOff(standby))
+		b.shell("", `find "$0" -mindepth 1 ! -name postgresql.conf -delete`, b.file(standby, "data"))
+		b.must(b.PowerOn(standby))
+		b.rebuild(standby)
 		b.must(b.by.paired(b))
-		b.sameEpoch(writer, epoch)
+		b.sameEpoch(primary, epoch)
 	}})
 }
 
@@ -179,7 +179,7 @@ func TestBackups(t *testing.T) {
 	t.Parallel()
 	for _, o := range []options{{}, {mysql: true}, {postgresql: true}} {
 		for name, befall := range map[string]func(*bed, string, string){
-			"the command fails": commandFails, "the backup is unfit": backupIsUnfit, "the log has a gap": backupPredatesGap,
+			"the command fails": commandFails, "the backup is unfit": backupIsIneligible, "the log has a gap": backupPredatesGap,
 		} {
 			t.Run(o.kind()+", "+name, func(t *testing.T) {
 				if t.Parallel(); o.postgresql && name == "the log has a gap" || *inProduction {
@@ -193,55 +193,55 @@ func TestBackups(t *testing.T) {
 	}
 }
 
-func commandFails(b *bed, writer, partner string) {
-	good := b.takeBackup(writer)
-	b.refusesBackup(partner, "echo no such backup; exit 3", "no such backup")
-	b.refusesBackup(partner, "true", "left an empty directory")
-	b.refusesBackup(partner, `echo x >"$SOLEVIP_TARGET/x"`, "left no data directory")
+func commandFails(b *bed, primary, standby string) {
+	good := b.takeBackup(primary)
+	b.refusesBackup(standby, "echo no such backup; exit 3", "no such backup")
+	b.refusesBackup(standby, "true", "left an empty directory")
+	b.refusesBackup(standby, `echo x >"$SOLEVIP_TARGET/x"`, "left no data directory")
 
 	b.t.Log("db status shows a command that takes long, and an interrupt ends it")
-	mark := b.file(partner, "data", "only-in-the-old-data")
+	mark := b.file(standby, "data", "only-in-the-old-data")
 	b.must(os.WriteFile(mark, nil, 0o644))
 	b.restoreBy(`while :; do head -c 100000 /dev/zero >>"$SOLEVIP_TARGET/x"; sleep 0.2; done`)
 	ctx, interrupt := context.WithCancel(b.t.Context())
 	defer interrupt()
-	slow := b.On(ctx, partner, b.Binary, "db", "rebuild", group, "--run-dir", b.RunDir(partner))
+	slow := b.On(ctx, standby, b.Binary, "db", "rebuild", group, "--run-dir", b.RunDir(standby))
 	b.must(slow.Start())
 	b.await("db status has bytes, a rate and the time left", func() bool {
-		s := b.standing(partner).Server
+		s := b.memberState(standby).Server
 		return s != nil && s.Copying.Bytes > 0 && s.Copying.BytesPerSecond > 0 && s.Copying.LeftMS > 0
 	})
-	b.tells(partner, "/s, ")
-	b.showsRows("arb", map[string]string{partner: ".* rebuilding .*"})
+	b.tells(standby, "/s, ")
+	b.showsRows("arb", map[string]string{standby: ".* rebuilding .*"})
 	interrupt()
 	_ = slow.Wait() // it was killed
-	b.hasOldData(partner, mark)
+	b.hasOldData(standby, mark)
 
-	b.rebuilds(partner, "rebuilt from a base backup of "+writer, "--from-writer")
+	b.rebuilds(standby, "rebuilt from a base backup of "+primary, "--from-writer")
 	b.restoreBy(good)
-	b.rebuilds(partner, "rebuilt from your backup")
+	b.rebuilds(standby, "rebuilt from your backup")
 
 	b.t.Log("a take-over doesn't wait for the command")
 	b.restoreBy("exec sleep 1000")
-	waits := b.On(b.t.Context(), partner, b.Binary, "db", "rebuild", group, "--run-dir", b.RunDir(partner))
+	waits := b.On(b.t.Context(), standby, b.Binary, "db", "rebuild", group, "--run-dir", b.RunDir(standby))
 	b.must(waits.Start())
-	b.tells(partner, "restoring the backup with rebuild_command")
-	b.must(b.PowerOff(writer))
-	b.takenBy(partner)
+	b.tells(standby, "restoring the backup with rebuild_command")
+	b.must(b.PowerOff(primary))
+	b.takenBy(standby)
 	if waits.Wait() == nil {
 		b.t.Error("db rebuild succeeded on the new writer")
 	}
 }
 
-func backupIsUnfit(b *bed, writer, partner string) {
-	old := b.takeBackup(writer)
+func backupIsIneligible(b *bed, primary, standby string) {
+	old := b.takeBackup(primary)
 	var other, abandoned string
 	coldCopy := func() { // of a writer that died with commits which nobody else has
-		b.diesWithTail(writer, partner)
+		b.diesWithTail(primary, standby)
 		abandoned = `cp -r ` + b.backups() + `/cold/. "$SOLEVIP_TARGET"`
-		b.shell("", `cp -r "$0" "$1"; chmod -R a+rX "$1"`, b.file(writer, "data"), b.backups()+"/cold")
+		b.shell("", `cp -r "$0" "$1"; chmod -R a+rX "$1"`, b.file(primary, "data"), b.backups()+"/cold")
 		b.whole()
-		writer, partner = partner, writer
+		primary, standby = standby, primary
 	}
 	switch e := b.engine.(type) {
 	case postgreSQL:
@@ -251,84 +251,84 @@ func backupIsUnfit(b *bed, writer, partner string) {
 		other = `cp -r ` + seeds[e.port()].dir + `/. "$SOLEVIP_TARGET"`
 		coldCopy() // its tail is only prepared, and a start without the binary log rolls that back
 		b.restoreBy(abandoned)
-		b.rebuilds(partner, "rebuilt from your backup")
-		there, have := b.rows(partner), b.rows(writer)
+		b.rebuilds(standby, "rebuilt from your backup")
+		there, have := b.rows(standby), b.rows(primary)
 		for id, n := range there {
 			if have[id] != n {
-				b.t.Fatalf("%s has row %d %d times, and the writer %d times", partner, id, n, have[id])
+				b.t.Fatalf("%s has row %d %d times, and the writer %d times", standby, id, n, have[id])
 			}
 		}
-		b.mustAsk(writer, "maintenance", "on", "--reason", "the partner is to stand still")
-		_, err := b.do(partner, "STOP REPLICA", "SET GLOBAL super_read_only = OFF", "INSERT INTO shop.odd VALUES (77)")
+		b.mustAsk(primary, "maintenance", "on", "--reason", "the partner is to stand still")
+		_, err := b.do(standby, "STOP REPLICA", "SET GLOBAL super_read_only = OFF", "INSERT INTO shop.odd VALUES (77)")
 		b.must(err)
-		abandoned = b.takeBackup(partner)
-		b.mustAsk(writer, "maintenance", "off")
+		abandoned = b.takeBackup(standby)
+		b.mustAsk(primary, "maintenance", "off")
 		b.restoreBy(old)
-		b.rebuilds(partner, "rebuilt from your backup")
+		b.rebuilds(standby, "rebuilt from your backup")
 	default:
-		_, err := b.do(partner, "SET sql_log_bin = 0", "CREATE TABLE shop.copied AS SELECT * FROM solevip.heartbeat")
+		_, err := b.do(standby, "SET sql_log_bin = 0", "CREATE TABLE shop.copied AS SELECT * FROM solevip.heartbeat")
 		b.must(err)
-		b.mustAsk(writer, "maintenance", "on", "--reason", "the partner is to stand still")
-		_, err = b.do(partner, "STOP SLAVE", "SET sql_log_bin = 0", "UPDATE solevip.heartbeat SET data = 'other'")
+		b.mustAsk(primary, "maintenance", "on", "--reason", "the partner is to stand still")
+		_, err = b.do(standby, "STOP SLAVE", "SET sql_log_bin = 0", "UPDATE solevip.heartbeat SET data = 'other'")
 		b.must(err)
-		other = b.takeBackup(partner)
-		_, err = b.do(partner, "UPDATE solevip.heartbeat SET data = (SELECT data FROM shop.copied)") // logged, so the writer lacks it
+		other = b.takeBackup(standby)
+		_, err = b.do(standby, "UPDATE solevip.heartbeat SET data = (SELECT data FROM shop.copied)") // logged, so the writer lacks it
 		b.must(err)
-		abandoned = b.takeBackup(partner)
-		b.mustAsk(writer, "maintenance", "off")
+		abandoned = b.takeBackup(standby)
+		b.mustAsk(primary, "maintenance", "off")
 		b.restoreBy(old)
-		b.rebuilds(partner, "rebuilt from your backup")
+		b.rebuilds(standby, "rebuilt from your backup")
 	}
-	b.refusesBackup(partner, other, "another database")
-	b.refusesBackup(partner, abandoned, "abandoned timeline")
+	b.refusesBackup(standby, other, "another database")
+	b.refusesBackup(standby, abandoned, "abandoned timeline")
 	b.whole()
 
 	b.t.Log("a backup from before the failover catches up; with PostgreSQL from the archive alone")
 	_, archives := b.engine.(postgreSQL)
 	if b.restoreBy(old); archives {
-		b.archives(writer, b.say(writer, rotateLog))
-		b.say(writer, purgeLogs)
+		b.archives(primary, b.say(primary, rotateLog))
+		b.say(primary, purgeLogs)
 	}
-	b.rebuilds(partner, "rebuilt from your backup")
+	b.rebuilds(standby, "rebuilt from your backup")
 	if archives {
-		if command, _ := b.do(partner, "SELECT current_setting('restore_command')"); command != "" {
+		if command, _ := b.do(standby, "SELECT current_setting('restore_command')"); command != "" {
 			b.t.Errorf("the backup's restore_command stays: %s", command)
 		}
 		b.shell("", `find "$0" -name '00000002????????????????-*' -delete`, b.backups()+"/repo/archive")
 	} else {
-		b.say(writer, purgeLogs)
+		b.say(primary, purgeLogs)
 	}
-	b.refusesBackup(partner, old, "too old to catch up")
-	if b.restoreBy(b.takeBackup(writer)); archives {
-		b.rebuilds(partner, "rebuilt from your backup")
+	b.refusesBackup(standby, old, "too old to catch up")
+	if b.restoreBy(b.takeBackup(primary)); archives {
+		b.rebuilds(standby, "rebuilt from your backup")
 	}
 }
 
-// backupPredatesGap has the writer use its GTIDs again, so that the position of an old backup fits.
-func backupPredatesGap(b *bed, writer, partner string) {
-	old := b.takeBackup(writer)
+// backupPredatesGap has the primary use its GTIDs again, so that the position of an old backup fits.
+func backupPredatesGap(b *bed, primary, standby string) {
+	old := b.takeBackup(primary)
 	reset := "RESET MASTER"
-	version, err := b.do(writer, "SELECT @@version")
+	version, err := b.do(primary, "SELECT @@version")
 	b.must(err)
 	if _, is := b.engine.(mySQL); is && !strings.HasPrefix(version, "8.0.") {
 		reset = "RESET BINARY LOGS AND GTIDS"
 	}
 	before := len(b.acked())
 	b.load.eased.Store(false)
-	_, err = b.do(writer, reset)
+	_, err = b.do(primary, reset)
 	b.must(err)
-	b.unpaired(writer, "after the gap")
+	b.withoutStandby(primary, "after the gap")
 	b.more(2*before + 500)
 	b.load.eased.Store(true)
 	b.await("a copy ends the gap", func() bool {
 		time.Sleep(time.Second)
-		return b.command(partner, "db", "rebuild", group, "--from-writer") == nil
+		return b.command(standby, "db", "rebuild", group, "--from-writer") == nil
 	})
 	b.whole()
-	b.refusesBackup(partner, old, "predates a gap")
+	b.refusesBackup(standby, old, "predates a gap")
 	b.whole()
-	b.restoreBy(b.takeBackup(writer))
-	b.rebuilds(partner, "rebuilt from your backup")
+	b.restoreBy(b.takeBackup(primary))
+	b.rebuilds(standby, "rebuilt from your backup")
 }
 
 // TestTablespaces has the rows in a tablespace, the log behind a link, and a link to a certificate.
@@ -340,26 +340,26 @@ func TestTablespaces(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, fromBackups{first: initWithTablespace}, options{postgresql: true})
 	b.load.eased.Store(true)
-	b.mustKeep(scenario{name: "tablespaces and links (PostgreSQL)", befall: func(b *bed, writer, partner string) {
+	b.mustKeep(scenario{name: "tablespaces and links (PostgreSQL)", befall: func(b *bed, primary, standby string) {
 		b.t.Log("the partner lacks the directory of a new tablespace")
-		b.makeSpace(writer, "later")
-		_, err := b.do(writer, "CREATE TABLESPACE later LOCATION '/srv/later'", "ALTER TABLE shop.odd SET TABLESPACE later")
+		b.makeSpace(primary, "later")
+		_, err := b.do(primary, "CREATE TABLESPACE later LOCATION '/srv/later'", "ALTER TABLE shop.odd SET TABLESPACE later")
 		b.must(err)
-		b.tells(partner, "the directory /srv/later of the tablespace")
-		b.stays(writer, "without its partner")
-		b.makeSpace(partner, "later")
+		b.tells(standby, "the directory /srv/later of the tablespace")
+		b.stays(primary, "without its partner")
+		b.makeSpace(standby, "later")
 		b.whole()
 
-		good := b.takeBackup(writer)
-		b.refusesBackup(partner, good+"; exit 1", "rebuild_command failed")
+		good := b.takeBackup(primary)
+		b.refusesBackup(standby, good+"; exit 1", "rebuild_command failed")
 		b.restoreBy(good)
-		b.rebuilds(partner, "rebuilt from your backup")
-		b.rebuilds(partner, "rebuilt from a base backup", "--from-writer")
+		b.rebuilds(standby, "rebuilt from your backup")
+		b.rebuilds(standby, "rebuilt from a base backup", "--from-writer")
 		for range 2 {
-			oldWriterHasTail(b, writer, partner)
-			writer, partner = partner, writer
+			oldPrimaryHasTail(b, primary, standby)
+			primary, standby = standby, primary
 		}
-		if kept, _ := filepath.Glob(b.file(partner, "data-extra-*", "pg_tblspc", "*", "PG_*")); len(kept) != 4 {
+		if kept, _ := filepath.Glob(b.file(standby, "data-extra-*", "pg_tblspc", "*", "PG_*")); len(kept) != 4 {
 			b.t.Errorf("two old data with two tablespaces each were to be kept: %v", kept)
 		}
 		for _, node := range b.servers {

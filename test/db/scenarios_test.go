@@ -24,276 +24,276 @@ type scenario struct {
 
 // befall returns when writes flow again, or can't before machines have power and cables again. What
 // else is required, it checks. The writer and the partner are those of the beginning.
-type befall func(b *bed, writer, partner string)
+type befall func(b *bed, primary, standby string)
 
 var scenarios = []scenario{
-	{name: "01 writer's power cut", short: true, befall: func(b *bed, writer, partner string) {
-		b.must(b.PowerOff(writer))
-		b.takenBy(partner)
+	{name: "01 writer's power cut", short: true, befall: func(b *bed, primary, standby string) {
+		b.must(b.PowerOff(primary))
+		b.takenBy(standby)
 	}},
-	{name: "02 writer's server killed", befall: func(b *bed, writer, partner string) {
-		b.signalServer(writer, syscall.SIGKILL)
-		b.takenBy(partner)
+	{name: "02 writer's server killed", befall: func(b *bed, primary, standby string) {
+		b.signalServer(primary, syscall.SIGKILL)
+		b.takenBy(standby)
 	}},
-	{name: "03 link cut, then the writer's power, with commits waiting", o: options{alone: "20s"}, befall: func(b *bed, writer, partner string) {
-		b.must(b.Cut(lab.Between(writer, partner)...))
+	{name: "03 link cut, then the writer's power, with commits waiting", o: options{alone: "20s"}, befall: func(b *bed, primary, standby string) {
+		b.must(b.Cut(lab.Between(primary, standby)...))
 		time.Sleep(time.Second) // what was acknowledged before the cut arrives
 		b.still(2*time.Second, "with the partner cut off")
-		b.must(b.PowerOff(writer))
+		b.must(b.PowerOff(primary))
 		b.must(b.Heal())
-		b.takenBy(partner)
+		b.takenBy(standby)
 	}},
-	{name: "04 writer's server stopped while the partner is away", o: options{alone: "never"}, befall: func(b *bed, writer, partner string) {
-		b.must(b.PowerOff(partner))
+	{name: "04 writer's server stopped while the partner is away", o: options{alone: "never"}, befall: func(b *bed, primary, standby string) {
+		b.must(b.PowerOff(standby))
 		time.Sleep(time.Second)
 		from := now()
-		b.stopServer(writer)
+		b.stopServer(primary)
 		time.Sleep(2 * time.Second)
 		if n := b.since(from); n > 0 {
-			b.t.Errorf("%d writes were acknowledged that only %s had, while it stopped", n, writer)
+			b.t.Errorf("%d writes were acknowledged that only %s had, while it stopped", n, primary)
 		}
-		b.must(b.PowerOn(partner))
+		b.must(b.PowerOn(standby))
 	}},
-	{name: "05 partner's power cut", short: true, befall: func(b *bed, writer, partner string) {
-		b.must(b.PowerOff(partner))
-		b.stays(writer, "without its partner")
-		b.tells(writer, "alone")
+	{name: "05 partner's power cut", short: true, befall: func(b *bed, primary, standby string) {
+		b.must(b.PowerOff(standby))
+		b.stays(primary, "without its partner")
+		b.tells(primary, "alone")
 		b.more(300)
 	}},
-	{name: "06 partner's power cut, never alone", o: options{alone: "never", answer: patience}, befall: func(b *bed, writer, partner string) {
-		b.must(b.PowerOff(partner))
+	{name: "06 partner's power cut, never alone", o: options{alone: "never", answer: patience}, befall: func(b *bed, primary, standby string) {
+		b.must(b.PowerOff(standby))
 		time.Sleep(time.Second)
 		b.still(10*time.Second, "with never alone, and alone")
 		back := now()
-		b.must(b.PowerOn(partner))
+		b.must(b.PowerOn(standby))
 		b.flows("with the partner back")
 		if !b.waited(back) {
 			b.t.Error("no commit that waited for the partner was acknowledged when it was back")
 		}
 	}},
-	{name: "07 partner dies, then the writer; partner returns", short: true, befall: func(b *bed, writer, partner string) {
-		b.loneWriterDies(writer, partner)
-		b.must(b.PowerOn(partner))
-		b.refuses(partner, writer)
+	{name: "07 partner dies, then the writer; partner returns", short: true, befall: func(b *bed, primary, standby string) {
+		b.lonePrimaryDies(primary, standby)
+		b.must(b.PowerOn(standby))
+		b.refuses(standby, primary)
 	}},
-	{name: "08 the same, and a person accepts the loss", accepted: true, befall: func(b *bed, writer, partner string) {
-		b.loneWriterDies(writer, partner)
-		b.must(b.PowerOn(partner))
-		b.refuses(partner, writer)
-		b.acceptsLoss(writer, partner, `lost since: +(about \w+s before|unknown: \w+ was up to date)`, `position of \w+: +.*\d`)
-		b.takenBy(partner)
-		b.must(b.PowerOn(writer))
-		b.tells(writer, "rebuild")
-		b.mustAsk(writer, "db", "extra", group)
-		b.rehearsesRebuild(writer, partner, "kept as /.*/data-extra-")
-		b.rebuildKeepsLostWrites(writer, partner)
+	{name: "08 the same, and a person accepts the loss", accepted: true, befall: func(b *bed, primary, standby string) {
+		b.lonePrimaryDies(primary, standby)
+		b.must(b.PowerOn(standby))
+		b.refuses(standby, primary)
+		b.acceptsLoss(primary, standby, `lost since: +(about \w+s before|unknown: \w+ was up to date)`, `position of \w+: +.*\d`)
+		b.takenBy(standby)
+		b.must(b.PowerOn(primary))
+		b.tells(primary, "rebuild")
+		b.mustAsk(primary, "db", "extra", group)
+		b.rehearsesRebuild(primary, standby, "kept as /.*/data-extra-")
+		b.rebuildKeepsLostWrites(primary, standby)
 	}},
-	{name: "09 partner behind, writer's power cut", befall: func(b *bed, writer, partner string) {
-		b.fallBehind(partner)
-		b.must(b.PowerOff(writer))
-		b.takenBy(partner)
+	{name: "09 partner behind, writer's power cut", befall: func(b *bed, primary, standby string) {
+		b.fallBehind(standby)
+		b.must(b.PowerOff(primary))
+		b.takenBy(standby)
 	}},
-	{name: "09 partner behind a lock, writer's power cut", befall: func(b *bed, writer, partner string) {
-		release := b.begin(partner, blockApplier) // solevip starts a stopped applier again, and leaves a lock alone
-		b.say(writer, meetBlock)
+	{name: "09 partner behind a lock, writer's power cut", befall: func(b *bed, primary, standby string) {
+		release := b.begin(standby, blockApplier) // solevip starts a stopped applier again, and leaves a lock alone
+		b.say(primary, meetBlock)
 		b.more(1000)
-		b.must(b.PowerOff(writer))
+		b.must(b.PowerOff(primary))
 		release()
-		b.takenBy(partner)
+		b.takenBy(standby)
 	}},
-	{name: "10 partner behind, and its server restarts before it is promoted", befall: func(b *bed, writer, partner string) {
-		b.fallBehind(partner)
-		b.must(b.PowerOff(writer))
-		b.signalServer(partner, syscall.SIGKILL)
-		b.neverIncomplete(partner)
+	{name: "10 partner behind, and its server restarts before it is promoted", befall: func(b *bed, primary, standby string) {
+		b.fallBehind(standby)
+		b.must(b.PowerOff(primary))
+		b.signalServer(standby, syscall.SIGKILL)
+		b.neverIncomplete(standby)
 	}},
-	{name: "11 partner behind, and somebody restarts replication", befall: func(b *bed, writer, partner string) {
-		b.fallBehind(partner)
-		b.must(b.PowerOff(writer))
-		b.say(partner, bounceCopy)
-		b.neverIncomplete(partner)
+	{name: "11 partner behind, and somebody restarts replication", befall: func(b *bed, primary, standby string) {
+		b.fallBehind(standby)
+		b.must(b.PowerOff(primary))
+		b.say(standby, bounceCopy)
+		b.neverIncomplete(standby)
 	}},
-	{name: "12 partner can't apply, writer's power cut", befall: func(b *bed, writer, partner string) {
-		b.say(partner, spoilReplica)
-		b.say(writer, spoilWriter)
-		b.saysNo(writer, partner, "although it can't apply")
-		b.unpaired(writer, "while it can't apply")
-		b.noSwitchover(writer, partner, "to a partner that can't apply")
+	{name: "12 partner can't apply, writer's power cut", befall: func(b *bed, primary, standby string) {
+		b.say(standby, spoilReplica)
+		b.say(primary, spoilPrimary)
+		b.saysNo(primary, standby, "although it can't apply")
+		b.withoutStandby(primary, "while it can't apply")
+		b.noSwitchover(primary, standby, "to a partner that can't apply")
 		b.more(300)
-		b.must(b.PowerOff(writer))
-		b.refuses(partner, "uplicate")
-		b.onlyRootReads(partner, "Duplicate entry '1'")
-		b.say(partner, mendReplica)
+		b.must(b.PowerOff(primary))
+		b.refuses(standby, "uplicate")
+		b.onlyRootReads(standby, "Duplicate entry '1'")
+		b.say(standby, fixReplica)
 	}},
-	{name: "13 writer isolated, its clients still connected", short: true, befall: func(b *bed, writer, partner string) {
-		b.must(b.Cut(b.FromPeers(writer)...))
-		b.takenBy(partner)
+	{name: "13 writer isolated, its clients still connected", short: true, befall: func(b *bed, primary, standby string) {
+		b.must(b.Cut(b.FromPeers(primary)...))
+		b.takenBy(standby)
 	}},
-	{name: "14 link between both cut, ten times", befall: func(b *bed, writer, partner string) {
-		epoch := b.epoch(writer)
+	{name: "14 link between both cut, ten times", befall: func(b *bed, primary, standby string) {
+		epoch := b.epoch(primary)
 		for i := range 10 {
-			b.must(b.Cut(lab.Between(writer, partner)...))
+			b.must(b.Cut(lab.Between(primary, standby)...))
 			time.Sleep(time.Duration(1+2*i) * time.Second)
 			b.must(b.Heal())
-			b.stays(writer, "after a link was cut")
+			b.stays(primary, "after a link was cut")
 		}
-		b.catchesUp(writer, partner)
-		b.sameEpoch(writer, epoch)
+		b.catchesUp(primary, standby)
+		b.sameEpoch(primary, epoch)
 	}},
-	{name: "15 a third of the packets between both lost", befall: func(b *bed, writer, partner string) {
-		epoch := b.epoch(writer)
-		b.must(b.Cut(lab.Lossy(writer, partner, 30)...))
+	{name: "15 a third of the packets between both lost", befall: func(b *bed, primary, standby string) {
+		epoch := b.epoch(primary)
+		b.must(b.Cut(lab.Lossy(primary, standby, 30)...))
 		time.Sleep(time.Minute)
 		b.must(b.Heal())
-		b.stays(writer, "after packets were lost")
-		b.sameEpoch(writer, epoch)
+		b.stays(primary, "after packets were lost")
+		b.sameEpoch(primary, epoch)
 	}},
-	{name: "16 writer's server frozen", befall: func(b *bed, writer, partner string) {
-		b.signalServer(writer, syscall.SIGSTOP)
-		b.takenBy(partner)
+	{name: "16 writer's server frozen", befall: func(b *bed, primary, standby string) {
+		b.signalServer(primary, syscall.SIGSTOP)
+		b.takenBy(standby)
 	}},
-	{name: "17 writer's daemon frozen", befall: func(b *bed, writer, partner string) {
-		b.must(b.SignalDaemon(writer, syscall.SIGSTOP))
-		b.takenBy(partner)
+	{name: "17 writer's daemon frozen", befall: func(b *bed, primary, standby string) {
+		b.must(b.SignalDaemon(primary, syscall.SIGSTOP))
+		b.takenBy(standby)
 	}},
-	{name: "17 writer's daemon killed", short: true, befall: func(b *bed, writer, partner string) {
-		b.must(b.SignalDaemon(writer, syscall.SIGKILL))
-		b.takenBy(partner)
+	{name: "17 writer's daemon killed", short: true, befall: func(b *bed, primary, standby string) {
+		b.must(b.SignalDaemon(primary, syscall.SIGKILL))
+		b.takenBy(standby)
 	}},
-	{name: "18 partner's power cut, then the arbiter's", befall: func(b *bed, writer, partner string) {
-		b.must(b.PowerOff(partner))
+	{name: "18 partner's power cut, then the arbiter's", befall: func(b *bed, primary, standby string) {
+		b.must(b.PowerOff(standby))
 		time.Sleep(time.Second)
 		b.must(b.PowerOff("arb"))
 		b.still(10*time.Second, "without a quorum")
 		b.must(b.PowerOn("arb"))
 		b.flows("with a quorum again")
 	}},
-	{name: "19 no quorum for a minute", befall: func(b *bed, writer, partner string) {
-		b.must(b.Cut(append(b.FromPeers(writer), b.FromPeers(partner)...)...))
+	{name: "19 no quorum for a minute", befall: func(b *bed, primary, standby string) {
+		b.must(b.Cut(append(b.FromPeers(primary), b.FromPeers(standby)...)...))
 		time.Sleep(ttl + time.Second)
 		b.still(time.Minute-ttl, "without a quorum")
 		b.must(b.Heal())
 		b.flows("with a quorum again")
 	}},
-	{name: "20 writer crashes and is back at once, then crashes again", befall: func(b *bed, writer, _ string) {
-		b.must(b.PowerOff(writer))
-		b.must(b.PowerOn(writer))
+	{name: "20 writer crashes and is back at once, then crashes again", befall: func(b *bed, primary, _ string) {
+		b.must(b.PowerOff(primary))
+		b.must(b.PowerOn(primary))
 		next := b.flows("after a short crash")
 		b.whole()
 		b.must(b.PowerOff(next))
 		b.takenBy(lab.Other(next))
 	}},
-	{name: "21 switchovers under load", short: true, befall: func(b *bed, writer, partner string) {
+	{name: "21 switchovers under load", short: true, befall: func(b *bed, primary, standby string) {
 		var outages []time.Duration
 		for range b.often(3, 100) {
 			from := now()
-			b.switchover(partner)
-			b.takenBy(partner)
+			b.switchover(standby)
+			b.takenBy(standby)
 			outages = append(outages, outage(b.acked(), from, now()).Length())
 			b.t.Logf("outage %v", outages[len(outages)-1])
 			b.must(b.by.paired(b))
-			writer, partner = partner, writer
+			primary, standby = standby, primary
 		}
 		slices.Sort(outages)
 		b.note = fmt.Sprintf("(of %d, the median one: %s)", len(outages), lab.Milliseconds(outages[len(outages)/2]))
 	}},
-	{name: "22 switchover during a long write", befall: func(b *bed, writer, partner string) {
-		b.say(writer, spoilWriter)
-		busy := b.begin(writer, slowWrite)
+	{name: "22 switchover during a long write", befall: func(b *bed, primary, standby string) {
+		b.say(primary, spoilPrimary)
+		busy := b.begin(primary, slowWrite)
 		defer busy()
-		if _, err := b.ask(partner, "switchover", group, "--to", partner); err == nil {
-			b.takenBy(partner) // it ended the write
+		if _, err := b.ask(standby, "switchover", group, "--to", standby); err == nil {
+			b.takenBy(standby) // it ended the write
 			return
 		}
-		b.stays(writer, "after a switchover that timed out")
+		b.stays(primary, "after a switchover that timed out")
 	}},
-	{name: "23 switchover during a backup, a long read, a prepared transaction", befall: func(b *bed, writer, partner string) {
+	{name: "23 switchover during a backup, a long read, a prepared transaction", befall: func(b *bed, primary, standby string) {
 		for _, what := range []phrase{backup, slowRead, prepare} {
-			busy := b.begin(writer, what)
-			if _, err := b.ask(partner, "switchover", group, "--to", partner); err == nil {
-				b.takenBy(partner)
-				writer, partner = partner, writer
+			busy := b.begin(primary, what)
+			if _, err := b.ask(standby, "switchover", group, "--to", standby); err == nil {
+				b.takenBy(standby)
+				primary, standby = standby, primary
 			} else {
 				b.t.Logf("refused: %v", err)
 			}
 			busy() // a backup's lock stops all writes while it lasts
-			b.stays(writer, "after the switchover")
+			b.stays(primary, "after the switchover")
 			b.whole()
 		}
 	}},
-	{name: "24 a daemon killed during switchovers", befall: func(b *bed, writer, partner string) {
+	{name: "24 a daemon killed during switchovers", befall: func(b *bed, primary, standby string) {
 		for i := range 12 {
-			victim := []string{writer, partner}[i%2]
+			victim := []string{primary, standby}[i%2]
 			done := make(chan error, 1)
-			go func() { done <- b.Switchover(b.t.Context(), partner) }()
+			go func() { done <- b.Switchover(b.t.Context(), standby) }()
 			time.Sleep(time.Duration(i*i*10) * time.Millisecond)
 			b.must(b.SignalDaemon(victim, syscall.SIGKILL))
 			<-done
-			b.respawnLoneWriter(victim)
-			writer = b.flows("after a daemon was killed during a switchover")
-			partner = lab.Other(writer)
+			b.respawnLonePrimary(victim)
+			primary = b.flows("after a daemon was killed during a switchover")
+			standby = lab.Other(primary)
 			b.whole()
 		}
 	}},
-	{name: "25 old writer returns with commits that nobody acknowledged", o: options{alone: "20s"}, befall: oldWriterHasTail},
-	{name: "26 old writer returns with a write by an administrator", befall: func(b *bed, writer, partner string) {
-		b.must(b.PowerOff(writer))
-		b.takenBy(partner)
-		b.writeSecretly(writer)
-		b.must(b.PowerOn(writer))
-		b.tells(writer, "rebuild")
-		b.onlyRootReads(writer, secretValue)
-		b.mustAsk(writer, "db", "rebuild", group)
+	{name: "25 old writer returns with commits that nobody acknowledged", o: options{alone: "20s"}, befall: oldPrimaryHasTail},
+	{name: "26 old writer returns with a write by an administrator", befall: func(b *bed, primary, standby string) {
+		b.must(b.PowerOff(primary))
+		b.takenBy(standby)
+		b.writeSecretly(primary)
+		b.must(b.PowerOn(primary))
+		b.tells(primary, "rebuild")
+		b.onlyRootReads(primary, secretValue)
+		b.mustAsk(primary, "db", "rebuild", group)
 	}},
-	{name: "27 old writer returns after the logs are gone", befall: func(b *bed, writer, partner string) {
-		if !b.returnsTooLate(writer, partner) {
-			b.mustAsk(writer, "db", "rebuild", group)
+	{name: "27 old writer returns after the logs are gone", befall: func(b *bed, primary, standby string) {
+		if !b.returnsTooLate(primary, standby) {
+			b.mustAsk(primary, "db", "rebuild", group)
 		}
 	}},
-	{name: "28 source dies in the middle of a rebuild", befall: func(b *bed, writer, partner string) {
-		follows := b.returnsTooLate(writer, partner)
-		had := len(b.rows(writer))
+	{name: "28 source dies in the middle of a rebuild", befall: func(b *bed, primary, standby string) {
+		follows := b.returnsTooLate(primary, standby)
+		had := len(b.rows(primary))
 		done := make(chan error, 1)
-		go func() { _, err := b.ask(writer, "db", "rebuild", group); done <- err }()
+		go func() { _, err := b.ask(primary, "db", "rebuild", group); done <- err }()
 		time.Sleep(300 * time.Millisecond)
-		b.must(b.PowerOff(partner))
+		b.must(b.PowerOff(standby))
 		err := <-done
 		b.t.Logf("the rebuild ended: %v", err)
-		b.must(b.up(writer))
-		if has := len(b.rows(writer)); has < had {
-			b.t.Errorf("%s had %d rows before the rebuild, and has %d", writer, had, has)
+		b.must(b.up(primary))
+		if has := len(b.rows(primary)); has < had {
+			b.t.Errorf("%s had %d rows before the rebuild, and has %d", primary, had, has)
 		}
-		b.must(b.PowerOn(partner))
+		b.must(b.PowerOn(standby))
 		b.flows("with the source back")
 		if err != nil && !follows {
-			b.tells(writer, "db rebuild")
-			b.mustAsk(writer, "db", "rebuild", group)
+			b.tells(primary, "db rebuild")
+			b.mustAsk(primary, "db", "rebuild", group)
 		}
 	}},
-	{name: "29 both lose power, the partner returns first", befall: func(b *bed, writer, partner string) {
-		b.must(b.PowerOff(writer))
-		b.must(b.PowerOff(partner))
-		b.must(b.PowerOn(partner))
+	{name: "29 both lose power, the partner returns first", befall: func(b *bed, primary, standby string) {
+		b.must(b.PowerOff(primary))
+		b.must(b.PowerOff(standby))
+		b.must(b.PowerOn(standby))
 		time.Sleep(2 * ttl)
 	}},
-	{name: "29 both lose power, the writer returns first", befall: func(b *bed, writer, partner string) {
-		b.must(b.PowerOff(partner))
-		b.must(b.PowerOff(writer))
-		b.must(b.PowerOn(writer))
-		b.opensAlone(writer)
+	{name: "29 both lose power, the writer returns first", befall: func(b *bed, primary, standby string) {
+		b.must(b.PowerOff(standby))
+		b.must(b.PowerOff(primary))
+		b.must(b.PowerOn(primary))
+		b.opensAlone(primary)
 	}},
-	{name: "29 both lose power, and return together", short: true, befall: func(b *bed, writer, partner string) {
-		b.must(b.PowerOff(writer))
-		b.must(b.PowerOff(partner))
-		b.must(b.PowerOn(writer))
-		b.must(b.PowerOn(partner))
+	{name: "29 both lose power, and return together", short: true, befall: func(b *bed, primary, standby string) {
+		b.must(b.PowerOff(primary))
+		b.must(b.PowerOff(standby))
+		b.must(b.PowerOn(primary))
+		b.must(b.PowerOn(standby))
 		b.flows("with both back")
-		b.await("both have power", func() bool { return b.Powered(writer) && b.Powered(partner) })
+		b.await("both have power", func() bool { return b.Powered(primary) && b.Powered(standby) })
 	}},
-	{name: "30 somebody switches the wait off", o: options{alone: "10m"}, befall: func(b *bed, writer, partner string) {
-		b.meddle(writer, partner, waitOff)
+	{name: "30 somebody switches the wait off", o: options{alone: "10m"}, befall: func(b *bed, primary, standby string) {
+		b.meddle(primary, standby, waitOff)
 	}},
-	{name: "30 somebody has commits wait for a second only", o: options{alone: "10m"}, befall: func(b *bed, writer, partner string) {
-		b.meddle(writer, partner, waitBriefly)
+	{name: "30 somebody has commits wait for a second only", o: options{alone: "10m"}, befall: func(b *bed, primary, standby string) {
+		b.meddle(primary, standby, waitBriefly)
 	}},
 }

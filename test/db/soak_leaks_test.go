@@ -49,15 +49,15 @@ type usageLog map[string][]usageSeries
 
 // add reports whether the sample is of another process than the one before.
 func (u usageLog) add(node string, sample usageSample) (restarted bool) {
-	lives := u[node]
-	if n := len(lives) - 1; n >= 0 {
-		if last := lives[n][len(lives[n])-1]; sample.started == last.started && sample.allocations >= last.allocations {
-			lives[n] = append(lives[n], sample)
+	runs := u[node]
+	if n := len(runs) - 1; n >= 0 {
+		if last := runs[n][len(runs[n])-1]; sample.started == last.started && sample.allocations >= last.allocations {
+			runs[n] = append(runs[n], sample)
 			return false
 		}
 	}
-	u[node] = append(lives, usageSeries{sample})
-	return len(lives) > 0
+	u[node] = append(runs, usageSeries{sample})
+	return len(runs) > 0
 }
 
 // byRole returns the samples of each role that has enough of them.
@@ -83,8 +83,8 @@ func (s usageSeries) thirds(resource int) (early, late []float64) {
 // leaks judges the running processes. A peak passes, but a leak lifts even the lowest recent value
 // above what was usual at first.
 func (u usageLog) leaks() (err error) {
-	for node, lives := range u {
-		for _, series := range lives[len(lives)-1].byRole() {
+	for node, runs := range u {
+		for _, series := range runs[len(runs)-1].byRole() {
 			for i, r := range resources {
 				if early, late := series.thirds(i); late[0] > early[len(early)/2]+r.slack {
 					err = errors.Join(err, fmt.Errorf("the daemon on %s grew from %.0f to %.0f %s, in the role %+v", node, early, late, r.name, series[0].role))
@@ -98,9 +98,9 @@ func (u usageLog) leaks() (err error) {
 // summary describes a node's longest-lived process, with early and late medians in its commonest role.
 func (u usageLog) summary(node string) string {
 	byLength := func(a, b usageSeries) int { return len(a) - len(b) }
-	life := slices.MaxFunc(u[node], byLength)
-	text := fmt.Sprintf("the longest-lived of %d daemons ran for %d steps (%v)", len(u[node]), len(life)-1, life[len(life)-1].at.Sub(life[0].at).Round(time.Second))
-	roles := life.byRole()
+	run := slices.MaxFunc(u[node], byLength)
+	text := fmt.Sprintf("the longest-lived of %d daemons ran for %d steps (%v)", len(u[node]), len(run)-1, run[len(run)-1].at.Sub(run[0].at).Round(time.Second))
+	roles := run.byRole()
 	if len(roles) == 0 {
 		return text + ", too few to check for leaks"
 	}
@@ -151,7 +151,7 @@ func TestJudgeOnLeaks(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		amount func(step int) int
-		life   int // in steps, between two reloads
+		runID  int // in steps, between two reloads
 		leaks  bool
 	}{
 		{"steady", func(int) int { return 0 }, steps, false},
@@ -165,7 +165,7 @@ func TestJudgeOnLeaks(t *testing.T) {
 		for i, r := range resources {
 			log, found := usageLog{}, false
 			for step := range steps {
-				sample := usageSample{role: daemonRole{primary: step >= 50}, allocations: float64(step % tt.life)}
+				sample := usageSample{role: daemonRole{primary: step >= 50}, allocations: float64(step % tt.runID)}
 				if sample.amounts[i] = float64(30 + tt.amount(step)); sample.role.primary {
 					sample.amounts[i] += 40
 				}

@@ -104,7 +104,7 @@ func (s *soak) setUp(b *bed) {
 		s.daemons[node] = api.NewClient(s.RunDir(node))
 	}
 	s.testFences()
-	s.mustDo(s.writer(), "CREATE TABLE shop.bulk (id int PRIMARY KEY, step int NOT NULL, filler text)", "GRANT SELECT, INSERT, DELETE ON shop.bulk TO app")
+	s.mustDo(s.primaryNode(), "CREATE TABLE shop.bulk (id int PRIMARY KEY, step int NOT NULL, filler text)", "GRANT SELECT, INSERT, DELETE ON shop.bulk TO app")
 	s.must(s.bulkLoad(s.t.Context()))
 	s.before, s.began = s.awaitHealthy(), now()
 	s.recordUsage(s.before)

@@ -23,7 +23,7 @@ func onThreeIdleMembers(t *testing.T, test func(b *bed, primary, standby, replic
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
 			b := newBed(t, builtIn{}, s.o)
-			primary := b.writer()
+			primary := b.primaryNode()
 			b.load.end()
 			defer b.pauseBackups()() // a planned replacement waits for their locks
 			defer b.freeConnections()()
@@ -33,7 +33,7 @@ func onThreeIdleMembers(t *testing.T, test func(b *bed, primary, standby, replic
 				})
 			}
 			b.must(b.by.paired(b))
-			standby := b.standing(primary).Partner
+			standby := b.memberState(primary).Standby
 			test(b, primary, standby, b.servers[slices.IndexFunc(b.servers, func(n string) bool { return n != primary && n != standby })])
 		})
 	}
@@ -50,7 +50,7 @@ func TestAStalledReplicaIsATask(t *testing.T) {
 		b.showsReplicaTask(replica, problem.NotReceiving)
 		for range 15 { // attempts to reconnect don't end it
 			if time.Sleep(heartbeat); len(b.tasksAbout("arb", replica)) != 1 {
-				b.t.Fatalf("the task did not last: %v", b.standing("arb"))
+				b.t.Fatalf("the task did not last: %v", b.memberState("arb"))
 			}
 		}
 		_, err = b.RunOn(b.t.Context(), primary, "nft", "delete table ip test")
@@ -79,7 +79,7 @@ func TestAStoppedReplayIsOneTask(t *testing.T) {
 			b.say(replica, holdApplier)
 		} else {
 			b.say(replica, spoilReplica)
-			b.say(primary, spoilWriter)
+			b.say(primary, spoilPrimary)
 		}
 		b.showsReplicaTask(replica, problem.NotApplying)
 	})
@@ -89,7 +89,7 @@ func TestStatusAroundAStandbyOutOfService(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	onThreeIdleMembers(t, func(b *bed, primary, standby, replica string) {
-		b.await("the replica is a spare", func() bool { return b.standing("arb").Spare == replica })
+		b.await("the replica is a spare", func() bool { return b.memberState("arb").Spare == replica })
 		b.succeeds("arb", "switchover", group, "--to", replica, "--dry-run") // a backup's lock counts for 30 s more
 		logged, printed := b.watchLog(primary), make(chan string, 1)
 		go func() {
@@ -139,7 +139,7 @@ func (b *bed) showsReplicaTask(replica string, code api.Code) {
 	for _, asked := range b.clusterNodes() {
 		var status, db string
 		err := b.awaited(asked+" shows "+string(code)+" once", func() bool {
-			if time.Sleep(heartbeat / 2); len(b.standing(asked).ReplicaProblems) != 1 {
+			if time.Sleep(heartbeat / 2); len(b.memberState(asked).ReplicaProblems) != 1 {
 				return false
 			}
 			var statusErr, dbErr error
@@ -163,8 +163,8 @@ func TestPlannedWorkIsNoReplicaProblem(t *testing.T) {
 		b.must(b.by.paired(b))
 		b.rebuild(replica)
 		for range 20 {
-			if time.Sleep(heartbeat); len(b.standing("arb").ReplicaProblems) > 0 {
-				b.t.Fatal(b.standing("arb"))
+			if time.Sleep(heartbeat); len(b.memberState("arb").ReplicaProblems) > 0 {
+				b.t.Fatal(b.memberState("arb"))
 			}
 		}
 	})
@@ -178,7 +178,7 @@ func TestADelayedReplicaIsOnlyATask(t *testing.T) {
 		b.say(replica, delayApplier)
 		b.showsReplicaTask(replica, problem.Behind)
 		logged("group db is missing a healthy asynchronous replica")
-		if !b.standing(replica).Server.FurtherReplica {
+		if !b.memberState(replica).Server.FurtherReplica {
 			b.t.Error("its problem would page")
 		}
 	})

@@ -20,10 +20,10 @@ func TestStalls(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	for _, s := range []scenario{
-		{name: "51 writer's disk is full", o: options{ownDisks: true}, befall: writersDiskFills},
-		{name: "52 writer's disk is all but full", o: options{ownDisks: true}, befall: writersDiskIsTight},
-		{name: "53 a lock on the writer", befall: writerIsLocked},
-		{name: "54 lone writer's server frozen", befall: loneWriterIsSlow},
+		{name: "51 writer's disk is full", o: options{ownDisks: true}, befall: primaryDiskFills},
+		{name: "52 writer's disk is all but full", o: options{ownDisks: true}, befall: primaryDiskIsTight},
+		{name: "53 a lock on the writer", befall: primaryIsLocked},
+		{name: "54 lone writer's server frozen", befall: lonePrimaryIsSlow},
 		{name: "55 writer's server killed while the partner is on standby", befall: killedWithoutSuccessor},
 	} {
 		playOn(t, onAll, 0, builtIn{}, s)
@@ -61,81 +61,81 @@ func (b *bed) leaveRoom(node string, bytes uint64) (makeRoom func()) {
 }
 
 // untouched returns a check that the server is still the same process, and writes in the same epoch.
-func (b *bed) untouched(writer string) (check func(when string)) {
-	before, epoch := b.serverPID(writer), b.epoch(writer)
+func (b *bed) untouched(primary string) (check func(when string)) {
+	before, epoch := b.serverPID(primary), b.epoch(primary)
 	return func(when string) {
 		b.t.Helper()
-		b.stays(writer, when)
-		if b.sameEpoch(writer, epoch); b.serverPID(writer) != before {
+		b.stays(primary, when)
+		if b.sameEpoch(primary, epoch); b.serverPID(primary) != before {
 			b.t.Errorf("the server was restarted %s", when)
 		}
 	}
 }
 
-// writersDiskFills moves the group once. The former writer follows without a copy when it has room.
-func writersDiskFills(b *bed, writer, partner string) {
-	makeRoom := b.leaveRoom(writer, 0)
-	b.takenBy(partner)
+// primaryDiskFills moves the group once. The former primary follows without a copy when it has room.
+func primaryDiskFills(b *bed, primary, standby string) {
+	makeRoom := b.leaveRoom(primary, 0)
+	b.takenBy(standby)
 	b.load.eased.Store(true) // or the former writer would have much to catch up with
-	check := b.untouched(partner)
-	b.tells(writer, "is full")
+	check := b.untouched(standby)
+	b.tells(primary, "is full")
 	time.Sleep(tolerance)
 	check("while the former writer's disk is full")
 	makeRoom()
-	b.catchesUp(partner, writer)
+	b.catchesUp(standby, primary)
 }
 
-// writersDiskIsTight is a warning while commits end.
-func writersDiskIsTight(b *bed, writer, _ string) {
-	check := b.untouched(writer)
+// primaryDiskIsTight is a warning while commits end.
+func primaryDiskIsTight(b *bed, primary, _ string) {
+	check := b.untouched(primary)
 	b.load.eased.Store(true) // or the clients would use the rest up
 	defer b.load.eased.Store(false)
-	defer b.leaveRoom(writer, 15<<20)()
-	b.tells(writer, "is full")
+	defer b.leaveRoom(primary, 15<<20)()
+	b.tells(primary, "is full")
 	time.Sleep(tolerance + 2*heartbeat)
-	b.saysUp(writer)
+	b.saysUp(primary)
 	check("with little room")
 }
 
-func (b *bed) saysUp(writer string) {
+func (b *bed) saysUp(primary string) {
 	b.t.Helper()
-	if d := b.standing("arb"); d.Writer != writer || !d.NoWrites.IsZero() {
-		b.t.Errorf("the status doesn't say that %s is up: %v", writer, d)
+	if d := b.memberState("arb"); d.Primary != primary || !d.NoWrites.IsZero() {
+		b.t.Errorf("the status doesn't say that %s is up: %v", primary, d)
 	}
 }
 
-// writerIsLocked holds the heartbeat up for longer than down_after and alone_after.
-func writerIsLocked(b *bed, writer, partner string) {
-	check := b.untouched(writer)
-	release := b.begin(writer, lockHeartbeat)
-	b.tells(writer, "waiting for a lock")
+// primaryIsLocked holds the heartbeat up for longer than down_after and alone_after.
+func primaryIsLocked(b *bed, primary, standby string) {
+	check := b.untouched(primary)
+	release := b.begin(primary, lockHeartbeat)
+	b.tells(primary, "waiting for a lock")
 	time.Sleep(tolerance)
-	b.saysUp(writer)
-	if d := b.standing("arb"); d.Partner != partner {
+	b.saysUp(primary)
+	if d := b.memberState("arb"); d.Standby != standby {
 		b.t.Errorf("a lock has cost the writer its partner: %v", d)
 	}
 	release()
 	check("after a lock")
 }
 
-// loneWriterIsSlow leaves the kill to a person.
-func loneWriterIsSlow(b *bed, writer, partner string) {
-	b.must(b.PowerOff(partner))
-	b.unpaired(writer, "when it is off")
-	b.stays(writer, "without its partner")
-	check := b.untouched(writer)
-	b.signalServer(writer, syscall.SIGSTOP)
-	b.tells(writer, "kill -9 ")
+// lonePrimaryIsSlow leaves the kill to a person.
+func lonePrimaryIsSlow(b *bed, primary, standby string) {
+	b.must(b.PowerOff(standby))
+	b.withoutStandby(primary, "when it is off")
+	b.stays(primary, "without its partner")
+	check := b.untouched(primary)
+	b.signalServer(primary, syscall.SIGSTOP)
+	b.tells(primary, "kill -9 ")
 	time.Sleep(tolerance)
-	b.signalServer(writer, syscall.SIGCONT)
+	b.signalServer(primary, syscall.SIGCONT)
 	check("after it stood still")
 }
 
-// killedWithoutSuccessor has the writer restart and open by itself.
-func killedWithoutSuccessor(b *bed, writer, partner string) {
-	b.mustAsk(partner, "node", "standby", partner, "--reason", "the test wants it", "--yes")
-	b.await(writer+" knows of the standby", func() bool { return !mayTakeOver(b.standing(writer), partner) })
-	b.signalServer(writer, syscall.SIGKILL)
-	b.takenBy(writer)
-	b.mustAsk(partner, "node", "online", partner)
+// killedWithoutSuccessor has the primary restart and open by itself.
+func killedWithoutSuccessor(b *bed, primary, standby string) {
+	b.mustAsk(standby, "node", "standby", standby, "--reason", "the test wants it", "--yes")
+	b.await(primary+" knows of the standby", func() bool { return !mayTakeOver(b.memberState(primary), standby) })
+	b.signalServer(primary, syscall.SIGKILL)
+	b.takenBy(primary)
+	b.mustAsk(standby, "node", "online", standby)
 }

@@ -14,10 +14,10 @@ import (
 // heartbeat is how often the writer commits one.
 const heartbeat = time.Second
 
-// standing is what db status says of the group.
-type standing api.Database
+// memberState is what db status says of the group.
+type memberState api.Database
 
-func (d standing) String() string {
+func (d memberState) String() string {
 	text, _ := json.Marshal(d) // it came from JSON
 	return string(text)
 }
@@ -29,26 +29,26 @@ func (b *bed) Status(ctx context.Context, node string) (api.Status, error) {
 	return client.(*api.Client).Status(ctx)
 }
 
-// standing asks a node. The result is empty when its daemon gives no answer.
-func (b *bed) standing(asked string) standing {
+// memberState asks a node. The result is empty when its daemon gives no answer.
+func (b *bed) memberState(asked string) memberState {
 	s, err := b.Status(b.t.Context(), asked)
 	if d := lab.GroupOf(s).Database; err == nil && d != nil {
-		return standing(*d)
+		return memberState(*d)
 	}
-	return standing{}
+	return memberState{}
 }
 
-// printedStanding is [bed.standing] as the command line prints it.
-func (b *bed) printedStanding(asked string) standing {
+// printedState is [bed.memberState] as the command line prints it.
+func (b *bed) printedState(asked string) memberState {
 	out, _ := b.Ask(b.t.Context(), asked, "", "db", "status", "-o", "json") // the exit code repeats the answer
-	var all map[string]standing
+	var all map[string]memberState
 	_ = json.Unmarshal([]byte(out), &all)
 	return all[group]
 }
 
 // mayTakeOver reports whether a status says so of a node that isn't the writer.
-func mayTakeOver(d standing, node string) bool {
-	return d.Writer != node && slices.ContainsFunc(d.Nodes, func(n api.DatabaseNode) bool { return n.Node == node && n.MayTakeOver })
+func mayTakeOver(d memberState, node string) bool {
+	return d.Primary != node && slices.ContainsFunc(d.Nodes, func(n api.DatabaseNode) bool { return n.Node == node && n.MayTakeOver })
 }
 
 // lastHeartbeat is the number that a server has, or 0.
@@ -58,13 +58,13 @@ func (b *bed) lastHeartbeat(node string) int {
 	return n
 }
 
-// heartbeats waits for the time of so many, and on a busy machine until the writer has committed
+// heartbeats waits for the time of so many, and on a busy machine until the primary has committed
 // them. While commits wait there are none, so three more seconds end the wait, too.
-func (b *bed) heartbeats(writer string, n int) {
-	from, first := time.Now(), b.lastHeartbeat(writer)
+func (b *bed) heartbeats(primary string, n int) {
+	from, first := time.Now(), b.lastHeartbeat(primary)
 	due := time.Duration(n) * heartbeat
 	time.Sleep(due - time.Since(from))
-	for b.lastHeartbeat(writer) < first+n && time.Since(from) < due+3*time.Second {
+	for b.lastHeartbeat(primary) < first+n && time.Since(from) < due+3*time.Second {
 		time.Sleep(50 * time.Millisecond)
 	}
 }
@@ -72,54 +72,54 @@ func (b *bed) heartbeats(writer string, n int) {
 // saysYes reports whether any machine says that a node may take over.
 func (b *bed) saysYes(node string) bool {
 	for _, n := range b.Machines() {
-		if b.Powered(n.Name) && mayTakeOver(b.printedStanding(n.Name), node) {
+		if b.Powered(n.Name) && mayTakeOver(b.printedState(n.Name), node) {
 			return true
 		}
 	}
 	return false
 }
 
-// saysNo checks that no machine says that the partner may take over, two heartbeats after a change
+// saysNo checks that no machine says that the standby may take over, two heartbeats after a change
 // and one heartbeat later.
-func (b *bed) saysNo(writer, partner, when string) {
+func (b *bed) saysNo(primary, standby, when string) {
 	b.t.Helper()
 	for _, n := range []int{2, 1} {
-		if b.heartbeats(writer, n); b.saysYes(partner) {
-			b.t.Fatalf("%s may take over %s: %v", partner, when, b.standing(writer))
+		if b.heartbeats(primary, n); b.saysYes(standby) {
+			b.t.Fatalf("%s may take over %s: %v", standby, when, b.memberState(primary))
 		}
 	}
 }
 
-// unpaired waits until the ledger names no partner.
-func (b *bed) unpaired(writer, when string) {
+// withoutStandby waits until the ledger names no standby.
+func (b *bed) withoutStandby(primary, when string) {
 	b.t.Helper()
 	b.await("the ledger names no partner "+when, func() bool {
-		d := b.standing("arb")
-		return d.Writer == writer && d.Partner == ""
+		d := b.memberState("arb")
+		return d.Primary == primary && d.Standby == ""
 	})
 }
 
-// keepsPartner checks for so many heartbeats that the ledger names the same partner, and that it may
+// keepsStandby checks for so many heartbeats that the ledger names the same standby, and that it may
 // take over in the end.
-func (b *bed) keepsPartner(writer, partner string, heartbeats int, when string) {
+func (b *bed) keepsStandby(primary, standby string, heartbeats int, when string) {
 	b.t.Helper()
 	for range heartbeats {
-		b.heartbeats(writer, 1)
-		if d := b.standing(writer); d.Writer != "" && (d.Writer != writer || d.Partner != partner) {
-			b.t.Fatalf("%s is not the partner of %s any more %s: %v", partner, writer, when, d)
+		b.heartbeats(primary, 1)
+		if d := b.memberState(primary); d.Primary != "" && (d.Primary != primary || d.Standby != standby) {
+			b.t.Fatalf("%s is not the partner of %s any more %s: %v", standby, primary, when, d)
 		}
 	}
 	b.must(b.by.paired(b))
 }
 
 // noSwitchover checks that a switchover is refused, and that nothing moves.
-func (b *bed) noSwitchover(writer, partner, when string) {
+func (b *bed) noSwitchover(primary, standby, when string) {
 	b.t.Helper()
-	epoch := b.epoch(writer)
-	if out, err := b.ask(writer, "switchover", group, "--to", partner); err == nil {
+	epoch := b.epoch(primary)
+	if out, err := b.ask(primary, "switchover", group, "--to", standby); err == nil {
 		b.t.Fatalf("the group was switched over %s: %s", when, out)
 	}
-	b.sameEpoch(writer, epoch)
+	b.sameEpoch(primary, epoch)
 }
 
 // rebuild gives a node a new copy, as soon as its daemon is ready for that.

@@ -98,35 +98,35 @@ func (b *bed) fallBehind(node string) {
 	b.more(1000)
 }
 
-// loneWriterDies leaves the newest writes on a machine without power.
-func (b *bed) loneWriterDies(writer, partner string) {
+// lonePrimaryDies leaves the newest writes on a machine without power.
+func (b *bed) lonePrimaryDies(primary, standby string) {
 	b.t.Helper()
-	b.must(b.PowerOff(partner))
-	b.stays(writer, "without its partner")
+	b.must(b.PowerOff(standby))
+	b.stays(primary, "without its partner")
 	b.more(1000)
-	b.must(b.PowerOff(writer))
+	b.must(b.PowerOff(primary))
 }
 
-// respawnLoneWriter starts a killed daemon again, as its unit would, if it died after its server
-// had opened and before that had a partner. Nobody may take over from it then.
-func (b *bed) respawnLoneWriter(node string) {
+// respawnLonePrimary starts a killed daemon again, as its unit would, if it died after its server
+// had opened and before that had a standby. Nobody may take over from it then.
+func (b *bed) respawnLonePrimary(node string) {
 	b.t.Helper()
 	b.await("the daemon on "+node+" is gone", func() bool { return !b.Runs(node) })
 	time.Sleep(ttl / 4) // what it proposed last is agreed
 	s, err := b.Status(b.t.Context(), lab.Other(node))
 	b.must(err)
-	if data := lab.GroupOf(s).Database; data.Writer == node && data.Partner == "" && b.Powered(node) {
+	if data := lab.GroupOf(s).Database; data.Primary == node && data.Standby == "" && b.Powered(node) {
 		b.must(b.Respawn(node))
 	}
 }
 
-// neverIncomplete watches a partner that may have forgotten what it received. It may take over, if
+// neverIncomplete watches a standby that may have forgotten what it received. It may take over, if
 // it has all; the judge will tell.
-func (b *bed) neverIncomplete(partner string) {
+func (b *bed) neverIncomplete(standby string) {
 	b.t.Helper()
 	from := now()
 	time.Sleep(4 * ttl)
-	b.t.Logf("%s took %d writes", partner, b.since(from))
+	b.t.Logf("%s took %d writes", standby, b.since(from))
 }
 
 // refuses checks that a server doesn't open, and that the operator hears why.
@@ -253,19 +253,19 @@ func (b *bed) writeSecretly(node string) {
 	b.stopServer(node)
 }
 
-// meddle changes a setting that the promise stands on, and cuts the partner off at once. The
-// partnership ends, and the partner, which lacks writes afterwards, doesn't take over.
-func (b *bed) meddle(writer, partner string, what phrase) {
+// meddle changes a setting that the promise stands on, and cuts the standby off at once. The
+// partnership ends, and the standby, which lacks writes afterwards, doesn't take over.
+func (b *bed) meddle(primary, standby string, what phrase) {
 	b.t.Helper()
-	b.say(writer, what)
-	b.must(b.Cut(lab.Between(writer, partner)...))
+	b.say(primary, what)
+	b.must(b.Cut(lab.Between(primary, standby)...))
 	began := now()
-	b.unpaired(writer, "when commits may end without it")
+	b.withoutStandby(primary, "when commits may end without it")
 	b.t.Logf("alone after %v", now().Sub(began).Round(time.Millisecond))
 	time.Sleep(3 * time.Second)
-	b.must(b.PowerOff(writer))
+	b.must(b.PowerOff(primary))
 	b.must(b.Heal())
-	b.neverIncomplete(partner)
+	b.neverIncomplete(standby)
 }
 
 // whole gives all machines their power, cables and daemons back, and waits until the partner may
@@ -287,15 +287,15 @@ func (b *bed) whole() {
 	b.must(b.by.paired(b))
 }
 
-// catchesUp waits until the partner has applied what the writer wrote alone, as long as it gets on.
-func (b *bed) catchesUp(writer, partner string) {
+// catchesUp waits until the standby has applied what the primary wrote alone, as long as it gets on.
+func (b *bed) catchesUp(primary, standby string) {
 	b.t.Helper()
 	defer b.easeOff(0)()
-	for has := 0; has < b.lastHeartbeat(writer)-2; {
-		b.await(partner+" applies a newer heartbeat", func() bool {
+	for has := 0; has < b.lastHeartbeat(primary)-2; {
+		b.await(standby+" applies a newer heartbeat", func() bool {
 			time.Sleep(time.Second)
 			was := has
-			has = max(has, b.lastHeartbeat(partner))
+			has = max(has, b.lastHeartbeat(standby))
 			return has > was
 		})
 	}
@@ -309,35 +309,35 @@ func (b *bed) often(short, long int) int {
 	return short
 }
 
-// opensAlone waits until a last writer that is back without the other member takes writes. On a
+// opensAlone waits until a last primary that is back without the other member takes writes. On a
 // virtual machine nobody can prove then that its former boot is over. So the status must name the
 // command, on the arbiter too, and a person gives it.
-func (b *bed) opensAlone(writer string) {
+func (b *bed) opensAlone(primary string) {
 	b.t.Helper()
 	var g api.Group
-	b.await(writer+" holds the group, or it is blocked", func() bool {
+	b.await(primary+" holds the group, or it is blocked", func() bool {
 		s, err := b.Status(b.t.Context(), "arb")
 		g = lab.GroupOf(s)
-		back := b.Runs(writer) && err == nil
+		back := b.Runs(primary) && err == nil
 		if back && g.Blocked == "" {
-			s, err = b.Status(b.t.Context(), writer)
+			s, err = b.Status(b.t.Context(), primary)
 			return err == nil && lab.GroupOf(s).Up
 		}
 		return back
 	})
 	if g.Blocked != "" {
-		if !strings.HasSuffix(g.Blocked, "solevip fence confirm "+writer) {
+		if !strings.HasSuffix(g.Blocked, "solevip fence confirm "+primary) {
 			b.t.Errorf("the status doesn't name the command: %s", g.Blocked)
 		}
-		b.mustAsk(writer, "fence", "confirm", writer, "--reason", "it runs nowhere else", "--yes-i-mean", writer)
+		b.mustAsk(primary, "fence", "confirm", primary, "--reason", "it runs nowhere else", "--yes-i-mean", primary)
 	}
 	b.flows("with the last writer back")
 }
 
 // isComplete ends the test unless the server that takes writes has every acknowledged one.
-func (b *bed) isComplete(writer string) {
+func (b *bed) isComplete(primary string) {
 	b.t.Helper()
-	if v := b.judged(writer); v.lost > 0 {
-		b.t.Fatalf("%s lacks %d of %d acknowledged writes", writer, v.lost, v.acked)
+	if v := b.judged(primary); v.lost > 0 {
+		b.t.Fatalf("%s lacks %d of %d acknowledged writes", primary, v.lost, v.acked)
 	}
 }

@@ -20,9 +20,9 @@ func TestMemberTable(t *testing.T) {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
 			b := newBed(t, builtIn{}, s.o)
-			primary := b.writer()
+			primary := b.primaryNode()
 			b.load.end()
-			standby := b.standing(primary).Partner
+			standby := b.memberState(primary).Standby
 			replica := b.servers[slices.IndexFunc(b.servers, func(n string) bool { return n != primary && n != standby })]
 			at := map[kinds]string{onMariaDB: `\d+-\d+-\d+`, onMySQL: `[0-9a-f]{8}…:1-\d+`, onPostgreSQL: `\d+ \w+/\w+`}[kind]
 			for _, asked := range []string{"arb", primary, replica} {
@@ -41,7 +41,7 @@ func TestMemberTable(t *testing.T) {
 			b.lagsByMegabytes(primary, standby, kind)
 
 			b.must(b.by.paired(b))
-			if b.standing(primary).Partner == replica {
+			if b.memberState(primary).Standby == replica {
 				standby, replica = replica, standby
 			}
 			timeline := b.member(primary).Timeline
@@ -117,7 +117,7 @@ func (b *bed) showsRows(asked string, rows map[string]string) {
 
 // member is a member's entry in the arbiter's JSON.
 func (b *bed) member(node string) api.DatabaseNode {
-	for _, n := range b.standing("arb").Nodes {
+	for _, n := range b.memberState("arb").Nodes {
 		if n.Node == node {
 			return n
 		}

@@ -30,23 +30,23 @@ func TestClientTimeOuts(t *testing.T) {
 			t.Parallel()
 			o.alone = "60s"
 			b := newBed(t, builtIn{}, o)
-			writer := b.writer()
-			partner := lab.Other(writer)
-			b.hastyClients(o, writer)
+			primary := b.primaryNode()
+			standby := lab.Other(primary)
+			b.hastyClients(o, primary)
 
-			b.must(b.Cut(lab.Between(writer, partner)...))
-			b.tells(writer, "stalls all clients on the VIP")
-			b.await("the oldest commit has waited a second", func() bool { return b.oldestWait(writer) >= time.Second })
+			b.must(b.Cut(lab.Between(primary, standby)...))
+			b.tells(primary, "stalls all clients on the VIP")
+			b.await("the oldest commit has waited a second", func() bool { return b.oldestWait(primary) >= time.Second })
 			b.must(b.Heal())
 			b.flows("with the partner back")
-			b.await("no commit waits for long", func() bool { return b.oldestWait(writer) == 0 })
+			b.await("no commit waits for long", func() bool { return b.oldestWait(primary) == 0 })
 			b.must(b.by.paired(b))
 
-			b.must(b.Cut(b.FromPeers(writer)...))
-			b.takenBy(partner)
+			b.must(b.Cut(b.FromPeers(primary)...))
+			b.takenBy(standby)
 			b.load.end()
 			acks := b.acked()
-			if lost := b.rows(partner).lost(acks); len(lost) > 0 {
+			if lost := b.rows(standby).lost(acks); len(lost) > 0 {
 				t.Errorf("%d of %d acknowledged writes lost", len(lost), len(acks))
 			}
 		})
@@ -57,7 +57,7 @@ func TestClientTimeOuts(t *testing.T) {
 type hastyWrite func(ctx context.Context, db *sql.DB, id int64) error
 
 // hastyClients adds clients with time-outs to the load.
-func (b *bed) hastyClients(o options, writer string) {
+func (b *bed) hastyClients(o options, primary string) {
 	ctx, cancel := context.WithCancel(context.Background())
 	l, stop := b.load, b.load.stop
 	l.stop = func() { cancel(); stop() }
@@ -65,11 +65,11 @@ func (b *bed) hastyClients(o options, writer string) {
 	if o.postgresql {
 		writes = append(writes, cancelsQuery)
 	} else {
-		l.done.Go(func() { b.killWaiters(ctx, writer) })
+		l.done.Go(func() { b.killWaiters(ctx, primary) })
 	}
-	n, _ := lab.NodeNamed(writer)
+	n, _ := lab.NodeNamed(primary)
 	vip, own := way{"client", lab.VIP.String()}, n.Addr.String()
-	ways := []way{vip, vip, vip, vip, {"client", own}, {writer, own}}
+	ways := []way{vip, vip, vip, vip, {"client", own}, {primary, own}}
 	for i := range 2 * len(ways) {
 		w := ways[i/2]
 		db := b.engine.open("app", func(ctx context.Context) (net.Conn, error) {
@@ -141,7 +141,7 @@ func retries(ctx context.Context, db *sql.DB, id int64) (err error) {
 
 // oldestWait is how long a commit on a node has waited for the partner, or negative without an answer.
 func (b *bed) oldestWait(node string) time.Duration {
-	if server := b.standing(node).Server; server != nil {
+	if server := b.memberState(node).Server; server != nil {
 		return time.Duration(server.OldestWaitMS) * time.Millisecond
 	}
 	return -1

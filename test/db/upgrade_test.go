@@ -87,18 +87,18 @@ func (b *bed) awaitNewestLedger() {
 }
 
 // reloadUpgraded upgrades some nodes, and checks after each that the status promises a failover.
-func (b *bed) reloadUpgraded(writer, partner string, order ...string) {
+func (b *bed) reloadUpgraded(primary, standby string, order ...string) {
 	b.t.Helper()
 	b.installTested()
 	for i, node := range order {
 		b.mustAsk(node, "reload")
 		b.await(node+" has a quorum", func() bool { s, err := b.Status(b.t.Context(), node); return err == nil && s.Quorum })
-		b.stays(writer, "after the upgrade of "+node)
-		b.awaitVerdict(true, partner+" can take over", order[:i+1]...)
+		b.stays(primary, "after the upgrade of "+node)
+		b.awaitVerdict(true, standby+" can take over", order[:i+1]...)
 		for range b.often(1, 8) { // in make test-db, longer than alone_after
 			b.more(500)
-			if d := b.standing(node); d.Partner != partner {
-				b.t.Fatalf("%s is not the partner after the upgrade of %s: %+v", partner, node, d)
+			if d := b.memberState(node); d.Standby != standby {
+				b.t.Fatalf("%s is not the partner after the upgrade of %s: %+v", standby, node, d)
 			}
 		}
 	}

@@ -211,6 +211,6 @@ func (c cluster) awaitPair() string {
 	c.t.Helper()
 	return lab.GroupOf(c.awaitStatus("db2", func(s api.Status) bool {
 		db := lab.GroupOf(s).Database
-		return db != nil && slices.ContainsFunc(db.Nodes, func(n api.DatabaseNode) bool { return n.Node == db.Partner && n.MayTakeOver })
-	})).Database.Writer
+		return db != nil && slices.ContainsFunc(db.Nodes, func(n api.DatabaseNode) bool { return n.Node == db.Standby && n.MayTakeOver })
+	})).Database.Primary
 }

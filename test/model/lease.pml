@@ -59,7 +59,7 @@ byte i;
 /* Beat.apply. One that is agreed late gives less time than this. */
 #define mayBeat (my.mine && rule(RenewOnlyHolder, holder == me))
 inline agreeBeat() {
-  log("Beat"); my.beat = ttl; silence = 0;
+  log("Renew"); my.beat = ttl; silence = 0;
   when(holder == me, each(i, m[i].watch = (i == me -> 0 : ttl); when(keeps(TakeQuotesBeat), m[i].taking = false)))
 }
 

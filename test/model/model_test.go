@@ -73,8 +73,8 @@ func TestLease(t *testing.T) {
 	})
 }
 
-func onStandby(without, target, protection, kind string, takes, entrusts int) search {
-	return search{without: without, target: target, protection: protection, kind: kind, takes: takes, entrusts: entrusts}
+func onStandby(without, target, protection, kind string, takes, acceptedLosses int) search {
+	return search{without: without, target: target, protection: protection, kind: kind, takes: takes, acceptedLosses: acceptedLosses}
 }
 
 var standbyMistakes = []search{

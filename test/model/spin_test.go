@@ -20,7 +20,7 @@ const unlimited = 255
 // search has the settings that a model reads from its environment. The strings are its mtype names.
 type search struct {
 	protection, kind, without, target string
-	takes, entrusts, ttl              int
+	takes, acceptedLosses, ttl        int
 }
 
 func (s search) String() string {
@@ -84,7 +84,7 @@ func compile(t *testing.T, model string, depth int) verifier {
 // run returns the history that leads to a failed assertion, or nil if an exhaustive search finds none.
 func (v verifier) run(t *testing.T, s search) ([]string, error) {
 	t.Helper()
-	env := append(os.Environ(), fmt.Sprint("takes=", s.takes), fmt.Sprint("entrusts=", s.entrusts), fmt.Sprint("ttl=", s.ttl))
+	env := append(os.Environ(), fmt.Sprint("takes=", s.takes), fmt.Sprint("entrusts=", s.acceptedLosses), fmt.Sprint("ttl=", s.ttl))
 	for key, name := range map[string]string{"protection": s.protection, "kind": s.kind, "without": s.without, "target": s.target} {
 		value, known := v.values[name]
 		if !known {

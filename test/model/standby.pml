@@ -29,10 +29,10 @@ byte entrusts; /* how many more times an operator may run db accept-loss */
 
 /* The ledger: arbiter.Group and arbiter.Data. */
 byte holder = 0, suspect = NONE;
-byte primary = 0, standby = 1, unfenced = NONE; /* Data.Writer, Data.Partner, Data.Unfenced */
+byte primary = 0, standby = 1, unfenced = NONE; /* Data.Primary, Data.Standby, Data.Unfenced */
 bool writes = true;   /* Group.Writes: the holder was promoted in this epoch */
 bool entrusted;       /* Data.Epoch == 0 */
-bool sameLife = true; /* the standby's server still has the run id in Data.Life */
+bool sameLife = true; /* the standby's server still has the run id in Data.RunID */
 
 /* The member in a Pair that is on its way, and whether its server still has the run id in it. */
 byte pairing = NONE;
@@ -42,7 +42,7 @@ bool pairLife;
 #define PROPOSED 1 /* it awaits the answer to Open */
 #define RECORDED 2 /* Open was agreed, and Server.Open is next */
 #define SERVING  3
-#define DROPPED  4 /* Alone was agreed, and Server.Unpair is next */
+#define DROPPED  4 /* Alone was agreed, and Server.DisableSync is next */
 
 typedef Member {
   /* The server. */
@@ -59,7 +59,7 @@ typedef Member {
   unsigned seenStandby : 2;
   bool current;             /* Data.Serial has not changed since */
   bool opening;             /* an Open is on its way */
-  bool openLife;            /* it quotes the run id in Data.Life */
+  bool openLife;            /* it quotes the run id in Data.RunID */
   bool proposed             /* a Pair that quotes that serial may be on its way */
 };
 Member m[3];
@@ -136,7 +136,7 @@ inline release() {
 /* Open.apply. The daemon may have given up waiting. */
 #define mayOpen (my.opening && rule(OpenAwaitsClear, suspect == NONE) && mayWrite(my.openLife))
 inline agreeOpen() {
-  log("Open");
+  log("SetPrimary");
   event(Replacement, primary == 0 && standby == 2 && me == 2 && !wasAlone);
   event(LossAccepted, entrusted && my.lacks);
   event(Failback, standby == 0 && me == 0);
@@ -147,7 +147,7 @@ inline agreeOpen() {
   when(my.phase == PROPOSED, my.phase = RECORDED; my.proposed = false)
 }
 
-/* Entrust.apply, Entrust.suspectAgain: db accept-loss names this member. */
+/* AcceptLoss.apply, AcceptLoss.suspectAgain: db accept-loss names this member. */
 #define mayEntrust (entrusts > 0 && !writes && (unfenced == NONE || unfenced == me || suspect == NONE))
 inline entrust() {
   log("is named by accept-loss"); spend(entrusts);
@@ -191,9 +191,9 @@ inline openServer(wait) {
 
 /* Keeper.dropStandby, Alone.apply. In a replacement, commits keep waiting. */
 #define mayDrop (serves && rule(AloneQuotesEpoch, holder == me && writes))
-inline drop(next) { log("Alone"); setStandby(NONE, false); my.proposed = false; my.phase = next }
+inline drop(next) { log("DropStandby"); setStandby(NONE, false); my.proposed = false; my.phase = next }
 
-/* Server.Unpair. */
+/* Server.DisableSync. */
 inline unpair() {
   log("stops waiting for a standby");
   my.waits = false; my.phase = SERVING;

@@ -22,10 +22,10 @@ func TestBMCStuck(t *testing.T) {
 	from := time.Now()
 	c.must(c.Kill(holder))
 	c.silent()
-	heir := lab.Other(holder)
-	c.says(heir, func(s api.Status) bool { return tried(s, holder) })
+	successor := lab.Other(holder)
+	c.says(successor, func(s api.Status) bool { return tried(s, holder) })
 	r := c.watch(from, time.Second)
-	if lastAnswer(r, heir).After(from) || lab.GroupOf(c.status(heir)).Held {
+	if lastAnswer(r, successor).After(from) || lab.GroupOf(c.status(successor)).Held {
 		t.Errorf("claimed though the power of %s is on: %+v", holder, r.Holders)
 	}
 	if commands, err := bmc.Commands(); err != nil || len(commands) == 0 {
@@ -33,7 +33,7 @@ func TestBMCStuck(t *testing.T) {
 	}
 
 	c.must(bmc.Stuck(false))
-	c.answers(heir)
+	c.answers(successor)
 	c.tookOver(lab.Result{Holder: holder}, before, "power-off-verified")
 }
 
@@ -48,7 +48,7 @@ func TestBMCStuckAndASecondLevel(t *testing.T) {
 	r := c.play(lab.Killed, 0)
 	c.goneByDeadline(r.Report, holder)
 	c.tookOver(r, before, "power-off-verified")
-	if f := c.status(r.Heir).Fences[0]; !strings.Contains(f.Method, "script") {
+	if f := c.status(r.Successor).Fences[0]; !strings.Contains(f.Method, "script") {
 		t.Errorf("proved by %q, %q; want the second level", f.Method, f.Detail)
 	}
 	if c.Powered(holder) {
@@ -79,24 +79,24 @@ func TestBMCUnreachableAndConfirmed(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	before, holder := c.epoch("db1"), c.holder()
-	heir := lab.Other(holder)
-	if _, err := confirm(c, heir, holder); err == nil {
+	successor := lab.Other(holder)
+	if _, err := confirm(c, successor, holder); err == nil {
 		t.Error("a node that beats was confirmed dead")
 	}
 	c.must(c.Cut(c.FromAll(lab.BMCPort(holder))...))
 	from := time.Now()
 	c.must(c.PowerOff(holder))
 	c.silent()
-	s := c.says(heir, func(s api.Status) bool { return tried(s, holder) })
+	s := c.says(successor, func(s api.Status) bool { return tried(s, holder) })
 	r := c.watch(from, time.Second)
-	if lastAnswer(r, heir).After(from) || lab.GroupOf(s).Suspect != holder {
+	if lastAnswer(r, successor).After(from) || lab.GroupOf(s).Suspect != holder {
 		t.Errorf("claimed, or no suspect: %+v, %+v", r.Holders, lab.GroupOf(s))
 	}
 
-	out, err := confirm(c, heir, holder)
+	out, err := confirm(c, successor, holder)
 	c.must(err)
 	t.Log(strings.TrimSpace(out))
-	c.answers(heir)
+	c.answers(successor)
 	c.tookOver(lab.Result{Holder: holder}, before, "operator-attested")
 }
 

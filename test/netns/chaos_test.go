@@ -45,7 +45,7 @@ func TestFaultsOnTopOfFaults(t *testing.T) {
 					d.throw()
 					c.watch(time.Now(), time.Duration(d.IntN(2000))*time.Millisecond)
 				}
-				c.mendAll()
+				c.fixAll()
 				now := c.epoch(c.holder())
 				if now < epoch {
 					t.Fatalf("the epoch went back, from %d to %d", epoch, now)
@@ -114,8 +114,8 @@ func (d *dice) stick(on bool) error {
 	return bmc.Stuck(on)
 }
 
-// mendAll ends every fault. A fence that was ordered before may still hit, so machines are switched on until all is well.
-func (c *cluster) mendAll() {
+// fixAll ends every fault. A fence that was ordered before may still hit, so machines are switched on until all is well.
+func (c *cluster) fixAll() {
 	c.t.Helper()
 	c.must(c.Heal())
 	for _, node := range []string{"db1", "db2"} {
@@ -126,7 +126,7 @@ func (c *cluster) mendAll() {
 	deadline := time.Now().Add(2 * patience)
 	for {
 		for _, n := range c.Machines() {
-			c.revive(n.Name)
+			c.powerOn(n.Name)
 		}
 		ctx, cancel := context.WithTimeoutCause(c.t.Context(), 2*time.Second, errors.New("not whole yet"))
 		err := c.AwaitWhole(ctx)
@@ -140,9 +140,9 @@ func (c *cluster) mendAll() {
 	}
 }
 
-// revive brings a machine and its daemon back from whatever was done to them. A fence may hit it meanwhile: then the
+// powerOn brings a machine and its daemon back from whatever was done to them. A fence may hit it meanwhile: then the
 // next attempt does.
-func (c *cluster) revive(node string) {
+func (c *cluster) powerOn(node string) {
 	var err error
 	if !c.Powered(node) {
 		err = c.PowerOn(node)

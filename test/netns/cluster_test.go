@@ -112,8 +112,8 @@ func (c *cluster) end() {
 			c.t.Error(err)
 		}
 		r := c.judge.Report(c.since, time.Now())
-		if r.TwoHolders > 0 || len(r.Strangers) > 0 {
-			c.t.Errorf("TWO HOLDERS for %v: %+v; strangers %v", r.TwoHolders, r.Overlaps, r.Strangers)
+		if r.TwoHolders > 0 || len(r.Outsiders) > 0 {
+			c.t.Errorf("TWO HOLDERS for %v: %+v; strangers %v", r.TwoHolders, r.Overlaps, r.Outsiders)
 		}
 		if c.t.Failed() {
 			c.story(r)
@@ -240,14 +240,14 @@ func (c *cluster) ledgerKind() string {
 // tookOver checks a take-over: one epoch later, by the other member, on this evidence.
 func (c *cluster) tookOver(r lab.Result, epochBefore uint64, evidence string) {
 	c.t.Helper()
-	heir := lab.Other(r.Holder)
-	s := c.says(heir, func(s api.Status) bool { return lab.GroupOf(s).Held && lab.GroupOf(s).Holder == heir })
+	successor := lab.Other(r.Holder)
+	s := c.says(successor, func(s api.Status) bool { return lab.GroupOf(s).Held && lab.GroupOf(s).Holder == successor })
 	g := lab.GroupOf(s)
 	if g.Epoch != epochBefore+1 || g.Evidence != evidence || g.Previous != r.Holder {
 		c.t.Errorf("epoch %d (before: %d), evidence %q of %q; want one epoch more, %q of %q", g.Epoch, epochBefore, g.Evidence, g.Previous, evidence, r.Holder)
 	}
 	shot := slices.ContainsFunc(s.Fences, func(f api.Fence) bool {
-		return f.Target == r.Holder && f.By == heir && f.Epoch == g.Epoch && f.Outcome == "off"
+		return f.Target == r.Holder && f.By == successor && f.Epoch == g.Epoch && f.Outcome == "off"
 	})
 	if shot != (evidence == "power-off-verified") {
 		c.t.Errorf("fenced: %v, with evidence %s: %+v", shot, evidence, s.Fences)

@@ -23,7 +23,7 @@ func TestMachinePoweredOff(t *testing.T) {
 	t.Run("and boots again with a leftover", func(t *testing.T) {
 		c.t = t
 		defer func() { c.t = t }()
-		from, epoch := time.Now(), c.epoch(r.Heir)
+		from, epoch := time.Now(), c.epoch(r.Successor)
 		ctx, cancel := c.within()
 		defer cancel()
 		c.must(c.PowerOnWithLeftover(ctx, r.Holder))
@@ -34,8 +34,8 @@ func TestMachinePoweredOff(t *testing.T) {
 		report := c.watch(from, c.TTL)
 		note("fenced machine boots again", c.TTL, report)
 		c.unnoticed(report)
-		if report.LastHolder() != r.Heir || c.epoch(r.Heir) != epoch {
-			t.Errorf("flap: %s answers, epoch %d (before: %d)", report.LastHolder(), c.epoch(r.Heir), epoch)
+		if report.LastHolder() != r.Successor || c.epoch(r.Successor) != epoch {
+			t.Errorf("flap: %s answers, epoch %d (before: %d)", report.LastHolder(), c.epoch(r.Successor), epoch)
 		}
 		if g := lab.GroupOf(c.status(r.Holder)); g.Role != "backup" {
 			t.Errorf("%s is %s (%s)", r.Holder, g.Role, g.Reason)
@@ -124,7 +124,7 @@ func TestDaemonFrozenAndThawed(t *testing.T) {
 	c.must(c.Thaw(r.Holder))
 	c.whole()
 	thawed := c.watch(from, 2*c.TTL)
-	c.nothingMoved(thawed, r.Heir, before+1)
+	c.nothingMoved(thawed, r.Successor, before+1)
 	if g := lab.GroupOf(c.status(r.Holder)); g.Role != "backup" {
 		t.Errorf("%s is %s (%s)", r.Holder, g.Role, g.Reason)
 	}

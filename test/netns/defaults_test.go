@@ -27,7 +27,7 @@ func TestAnUpgradedClusterTakesTheDefaultTTL(t *testing.T) {
 	holder, epoch := c.holder(), c.epoch("db1")
 
 	ttl, pause := "ttl=3s", time.Second
-	if hardware.Look(os.DirFS("/")).Virtual {
+	if hardware.Inspect(os.DirFS("/")).Virtual {
 		ttl, pause = "ttl=10s", 6*time.Second
 	}
 	for _, n := range c.Machines() {

@@ -135,7 +135,7 @@ func TestDoctorTriesEachPathOfAdverts(t *testing.T) {
 
 // Before its first start, lb2 has a file with the VRID of another cluster, an address that is in
 // use, and one of another network.
-func TestDoctorLooksAtTheNetworkWithoutADaemon(t *testing.T) {
+func TestDoctorChecksTheNetworkWithoutADaemon(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	r := newRouters(t, "192.0.2.10")

@@ -69,10 +69,10 @@ func TestProtectedDualStack(t *testing.T) {
 	c := newCluster(t, func(o *lab.Options) { o.Protection, o.IPv6 = "lease", true })
 	whole := []netip.Addr{lab.VIP, lab.VIPLocal, lab.VIP6}
 	r := c.play(lab.SwitchedOver, 0)
-	c.holds(r.Heir, whole...)
+	c.holds(r.Successor, whole...)
 	c.holds(r.Holder)
 	r = c.play(lab.Frozen, 2*c.TTL) // the kernel takes addresses off in whole seconds, after the guard closed
-	c.holds(r.Heir, whole...)
+	c.holds(r.Successor, whole...)
 	c.holds(r.Holder)
 }
 

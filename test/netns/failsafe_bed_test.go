@@ -30,10 +30,10 @@ type couple struct {
 	*cluster
 	files string
 	// The rest is what [couple.settle] found.
-	first, heir string
-	before      uint64
-	hooks       string
-	from        time.Time
+	first, successor string
+	before           uint64
+	hooks            string
+	from             time.Time
 }
 
 // onOutsideLedgers runs a test with etcd and with remote arbiters.
@@ -72,7 +72,7 @@ func (p *couple) settle() {
 	p.whole()
 	p.watch(time.Now(), p.TTL/2) // a further beat records the heirs
 	p.first = p.holder()
-	p.heir, p.before = lab.Other(p.first), p.epoch(p.first)
+	p.successor, p.before = lab.Other(p.first), p.epoch(p.first)
 	p.hooks, p.from = p.hookCalls(), time.Now()
 }
 
@@ -112,8 +112,8 @@ func (p *couple) stopsByDeadline() {
 	p.silent()
 	r := p.watch(from, p.TTL/2)
 	p.goneByDeadline(r, p.first)
-	if lastAnswer(r, p.heir).After(from) {
-		p.t.Errorf("%s took the address without the ledger", p.heir)
+	if lastAnswer(r, p.successor).After(from) {
+		p.t.Errorf("%s took the address without the ledger", p.successor)
 	}
 }
 

@@ -17,10 +17,10 @@ import (
 func TestFailsafeOutlivesTheLedger(t *testing.T) {
 	tier.Lab(t)
 	onOutsideLedgers(t, func(p *couple) {
-		p.reportsFailsafe(false, p.first, p.heir)
+		p.reportsFailsafe(false, p.first, p.successor)
 		p.must(p.KillLedger())
 		p.stays(2)
-		p.reportsFailsafe(true, p.first, p.heir)
+		p.reportsFailsafe(true, p.first, p.successor)
 		p.reloadAndRestart()
 		p.stays(5)
 		p.must(p.Cut(p.FromLedger()...))
@@ -32,7 +32,7 @@ func TestFailsafeOutlivesTheLedger(t *testing.T) {
 
 		p.must(p.Heal())
 		p.whole()
-		p.reportsFailsafe(false, p.first, p.heir)
+		p.reportsFailsafe(false, p.first, p.successor)
 		note("ledger away for ten ttls"+p.ledgerKind(), p.TTL, p.watch(p.from, p.TTL))
 		p.stays(0)
 	}, longTTL)
@@ -44,10 +44,10 @@ func (p *couple) reloadAndRestart() {
 	if err := p.reload(p.first); err == nil || !strings.Contains(err.Error(), "is in failsafe mode") {
 		p.t.Errorf("the holder's reload is not refused for the ledger: %v", err)
 	}
-	p.must(p.reload(p.heir))
+	p.must(p.reload(p.successor))
 	p.watch(p.from, p.TTL/2)
-	p.stopDaemon(p.heir)
-	p.must(p.Start(p.heir))
+	p.stopDaemon(p.successor)
+	p.must(p.Start(p.successor))
 }
 
 // A holder that alone loses the ledger stays, but does not stand in the way of a failover.
@@ -64,7 +64,7 @@ func TestFailsafeOfTheHolderAlone(t *testing.T) {
 		p.must(p.Cut(p.FromLedger(p.first)...))
 		p.reportsFailsafe(true, p.first)
 		p.must(os.WriteFile(p.file(p.first+".broken"), nil, 0o600))
-		p.answers(p.heir)
+		p.answers(p.successor)
 		p.tookOver(lab.Result{Holder: p.first}, p.before, "power-off-verified")
 	})
 }
@@ -74,9 +74,9 @@ func TestFailsafeEndsWithoutTheOtherMember(t *testing.T) {
 	onOutsideLedgers(t, func(p *couple) {
 		p.must(p.KillLedger())
 		p.stays(2)
-		p.must(p.Cut(lab.Between(p.first, p.heir)...))
+		p.must(p.Cut(lab.Between(p.first, p.successor)...))
 		p.stopsByDeadline()
-		p.reportsFailsafe(false, p.first, p.heir)
+		p.reportsFailsafe(false, p.first, p.successor)
 
 		from := time.Now()
 		p.must(p.Heal())
@@ -97,11 +97,11 @@ func TestFailsafeWhenEtcdComesBackEmpty(t *testing.T) {
 	p.must(p.KillLedger())
 	p.must(os.RemoveAll(p.EtcdDir()))
 	p.must(p.StartLedger())
-	p.says(p.heir, func(s api.Status) bool {
+	p.says(p.successor, func(s api.Status) bool {
 		return slices.ContainsFunc(s.Problems, func(p api.Problem) bool { return p.Code == "ledger-rolled-back" })
 	})
 	p.stays(2)
-	_, err := p.Ask(t.Context(), p.heir, "", "ledger", "confirm", "--reason", "a new disk")
+	_, err := p.Ask(t.Context(), p.successor, "", "ledger", "confirm", "--reason", "a new disk")
 	p.must(err)
 	p.says(p.first, func(s api.Status) bool { return lab.GroupOf(s).Held && lab.GroupOf(s).Epoch > p.before })
 	p.whole()
@@ -124,13 +124,13 @@ func TestFailsafeEndsAtAnUnnoticedRestore(t *testing.T) {
 	p.must(p.KillLedger())
 	p.must(os.RemoveAll(p.EtcdDir()))
 	snapshot("restore", p.file("backup"), "--data-dir", p.EtcdDir())
-	p.stopDaemon(p.heir)
-	p.must(os.RemoveAll(filepath.Join(p.Dir, p.heir, "state")))
-	p.must(p.Start(p.heir))
+	p.stopDaemon(p.successor)
+	p.must(os.RemoveAll(filepath.Join(p.Dir, p.successor, "state")))
+	p.must(p.Start(p.successor))
 	p.stays(1)
 	p.must(p.StartLedger())
 	p.silent()
-	p.answers(p.heir)
+	p.answers(p.successor)
 }
 
 func TestFailsafeTurnedOff(t *testing.T) {
@@ -145,7 +145,7 @@ func TestFailsafeTurnedOff(t *testing.T) {
 
 	p.must(p.Cut(p.FromLedger(p.first)...))
 	from := time.Now()
-	p.answers(p.heir)
+	p.answers(p.successor)
 	p.goneByDeadline(p.watch(from, 0), p.first)
 	p.tookOver(lab.Result{Holder: p.first}, p.before, "power-off-verified")
 }
@@ -156,7 +156,7 @@ func TestFailsafeWithoutAQuorumOfTheEmbeddedLedger(t *testing.T) {
 	p := newCouple(t, longTTL, func(o *lab.Options) { o.ThreeArbiters = true })
 	p.must(p.Cut(p.FromLedger()...))
 	p.stays(2)
-	p.reportsFailsafe(true, p.first, p.heir)
+	p.reportsFailsafe(true, p.first, p.successor)
 	p.reloadAndRestart()
 	p.stays(4)
 	p.must(p.Heal())

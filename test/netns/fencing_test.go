@@ -86,13 +86,13 @@ func TestBMCFrozenMidShot(t *testing.T) {
 	b := c.shooting(holder)
 	c.must(b.Freeze())
 	c.until(holder+" is off", func() bool { return !c.Powered(holder) })
-	heir, from := lab.Other(holder), time.Now()
-	c.says(heir, func(s api.Status) bool { return tried(s, holder) })
-	if r := c.watch(from, 0); lastAnswer(r, heir).After(from) {
+	successor, from := lab.Other(holder), time.Now()
+	c.says(successor, func(s api.Status) bool { return tried(s, holder) })
+	if r := c.watch(from, 0); lastAnswer(r, successor).After(from) {
 		t.Errorf("claimed though nothing was read: %+v", r.Holders)
 	}
 	c.must(b.Thaw())
-	c.answers(heir)
+	c.answers(successor)
 	c.tookOver(lab.Result{Holder: holder}, before, "power-off-verified")
 }
 
@@ -107,20 +107,20 @@ func TestBMCDiesWithItsHost(t *testing.T) {
 	c.must(c.Up())
 	c.whole()
 	before, holder := c.epoch("db1"), c.holder()
-	heir, dark := lab.Other(holder), c.FromAll(lab.BMCPort(holder))
+	successor, dark := lab.Other(holder), c.FromAll(lab.BMCPort(holder))
 	c.must(c.Cut(dark...))
 	from := time.Now()
 	c.must(c.PowerOff(holder))
 	c.silent()
-	c.says(heir, func(s api.Status) bool {
+	c.says(successor, func(s api.Status) bool {
 		return tried(s, holder) && strings.Contains(lab.GroupOf(s).Reason, "solevip fence confirm "+holder)
 	})
-	if r := c.watch(from, 0); lastAnswer(r, heir).After(from) {
+	if r := c.watch(from, 0); lastAnswer(r, successor).After(from) {
 		t.Errorf("claimed though nothing is known of %s: %+v", holder, r.Holders)
 	}
 	c.must(c.PowerOn(holder)) // a BMC takes longer to boot than this machine: it doesn't answer yet
 	c.whole()
-	g := lab.GroupOf(c.status(heir))
+	g := lab.GroupOf(c.status(successor))
 	if g.Epoch <= before || g.Evidence != "new-boot" && g.Previous == holder {
 		t.Errorf("epoch %d (before: %d), evidence %q of %q; want new-boot", g.Epoch, before, g.Evidence, g.Previous)
 	}
@@ -137,16 +137,16 @@ func TestBMCThatLies(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	before, holder := c.epoch("db1"), c.holder()
-	heir := lab.Other(holder)
+	successor := lab.Other(holder)
 	b, err := c.BMC(holder)
 	c.must(err)
 	c.must(b.Lie(true))
 	c.must(c.Freeze(holder))
-	c.says(heir, func(s api.Status) bool {
+	c.says(successor, func(s api.Status) bool {
 		return slices.ContainsFunc(s.Fences, func(f api.Fence) bool { return strings.Contains(f.Detail, "responds to ping and on the cluster port") })
 	})
 	c.must(c.Cut(c.FromPeers(holder)...))
-	c.answers(heir)
+	c.answers(successor)
 	c.tookOver(lab.Result{Holder: holder}, before, "power-off-verified")
 	if !c.Powered(holder) {
 		t.Fatalf("%s is off: the BMC did not lie", holder)
@@ -169,7 +169,7 @@ func TestBMCThatLies(t *testing.T) {
 	c.must(c.PowerOff(holder))
 	c.must(c.PowerOn(holder))
 	c.whole()
-	if g := lab.GroupOf(c.status(holder)); g.Role != "backup" || g.Holder != heir {
+	if g := lab.GroupOf(c.status(holder)); g.Role != "backup" || g.Holder != successor {
 		t.Errorf("%s is %s; %s holds it", holder, g.Role, g.Holder)
 	}
 }

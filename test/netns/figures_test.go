@@ -37,7 +37,7 @@ func TestKeepalivedBesideIt(t *testing.T) {
 		if two := r.TwoHolders > time.Second; two != (f.Name == lab.Killed.Name || f.Name == lab.Firewalled.Name) {
 			t.Errorf("%s: two holders for %v", f.Name, r.TwoHolders)
 		}
-		c.must(l.Mend(ctx, c.judge, lab.Result{Fault: f, Holder: r.Holder}))
+		c.must(l.Fix(ctx, c.judge, lab.Result{Fault: f, Holder: r.Holder}))
 		cancel()
 	}
 }

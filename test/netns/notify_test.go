@@ -114,22 +114,22 @@ func TestEverybodyIsNotified(t *testing.T) {
 	r := c.play(lab.SwitchedOver, 0)
 	for who, t1 := range map[string]*told{"the webhook": &hook, "the reader of the FIFO": &pipe} {
 		t1.has(t, who, r.Holder+" role backup 1")
-		t1.has(t, who, r.Heir+" role holder 2 released")
+		t1.has(t, who, r.Successor+" role holder 2 released")
 	}
-	c.wrote(filepath.Join(safe, "script."+r.Heir), r.Heir+" holder mine 2 released")
+	c.wrote(filepath.Join(safe, "script."+r.Successor), r.Successor+" holder mine 2 released")
 	c.wrote(filepath.Join(safe, "script."+r.Holder), r.Holder+" backup mine 1")
-	c.wrote(filepath.Join(safe, "keepalived."+r.Heir), "is master\nINSTANCE VI_1 MASTER")
+	c.wrote(filepath.Join(safe, "keepalived."+r.Successor), "is master\nINSTANCE VI_1 MASTER")
 	c.wrote(filepath.Join(safe, "keepalived."+r.Holder), "INSTANCE VI_1 BACKUP")
-	c.mailed(mail, r.Heir+" holds db (epoch 2); the previous holder "+r.Holder+" released the group")
+	c.mailed(mail, r.Successor+" holds db (epoch 2); the previous holder "+r.Holder+" released the group")
 
 	r = c.play(lab.Crash, 0)
-	hook.has(t, "the webhook", r.Heir+" fence off 3 power-off-verified")
-	hook.has(t, "the webhook", r.Heir+" role holder 3 power-off-verified")
-	hook.has(t, "the webhook", r.Heir+" failover")
-	c.wrote(filepath.Join(safe, "script."+r.Heir), r.Heir+" failover mine 3 power-off-verified")
-	c.mailed(mail, "db failed over from "+r.Holder+" to "+r.Heir)
-	c.mailed(mail, r.Heir+" fenced "+r.Holder+" by ipmi")
-	if calls := slices.DeleteFunc(hook.all(), func(l string) bool { return !strings.HasPrefix(l, r.Heir+" role holder 3") }); len(calls) != 1 {
+	hook.has(t, "the webhook", r.Successor+" fence off 3 power-off-verified")
+	hook.has(t, "the webhook", r.Successor+" role holder 3 power-off-verified")
+	hook.has(t, "the webhook", r.Successor+" failover")
+	c.wrote(filepath.Join(safe, "script."+r.Successor), r.Successor+" failover mine 3 power-off-verified")
+	c.mailed(mail, "db failed over from "+r.Holder+" to "+r.Successor)
+	c.mailed(mail, r.Successor+" fenced "+r.Holder+" by ipmi")
+	if calls := slices.DeleteFunc(hook.all(), func(l string) bool { return !strings.HasPrefix(l, r.Successor+" role holder 3") }); len(calls) != 1 {
 		t.Errorf("the webhook was told %d times: %v", len(calls), calls)
 	}
 }

@@ -34,8 +34,8 @@ func TestDaemonStopped(t *testing.T) {
 	c := newCluster(t)
 	r := c.brief(lab.Stopped)
 
-	before, from := c.epoch(r.Heir), time.Now()
+	before, from := c.epoch(r.Successor), time.Now()
 	c.must(c.Start(r.Holder))
 	c.whole()
-	c.nothingMoved(c.watch(from, c.TTL), r.Heir, before)
+	c.nothingMoved(c.watch(from, c.TTL), r.Successor, before)
 }

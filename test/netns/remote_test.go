@@ -65,7 +65,7 @@ func (c remotely) arbiterAndHolderKilled() {
 	r := c.play(lab.Killed, 0)
 	c.goneByDeadline(r.Report, holder)
 	c.tookOver(r, before, "power-off-verified")
-	if now := c.status(r.Heir).Leader; now == s.Leader || now == "" {
+	if now := c.status(r.Successor).Leader; now == s.Leader || now == "" {
 		c.t.Errorf("%q leads the arbiters; %s was killed", now, s.Leader)
 	}
 	c.must(c.Start(s.Leader))
@@ -76,17 +76,17 @@ func (c remotely) arbiterAndHolderKilled() {
 func (c remotely) heldBackByMaintenance() {
 	c.t.Helper()
 	holder := c.holder()
-	heir, before := lab.Other(holder), c.epoch(holder)
-	c.ask(heir, "", "maintenance", "on", "--for", "1m", "--reason", "new switches")
+	successor, before := lab.Other(holder), c.epoch(holder)
+	c.ask(successor, "", "maintenance", "on", "--for", "1m", "--reason", "new switches")
 	from := time.Now()
 	c.must(c.PowerOff(holder))
 	c.silent()
 	r := c.watch(from, c.TTL+c.TTL/2)
-	if s := c.status(heir); lastAnswer(r, heir).After(from) || lab.GroupOf(s).Epoch != before || s.Maintenance == nil {
+	if s := c.status(successor); lastAnswer(r, successor).After(from) || lab.GroupOf(s).Epoch != before || s.Maintenance == nil {
 		c.t.Errorf("during a maintenance: epoch %d (before: %d), %+v, holders %+v", lab.GroupOf(s).Epoch, before, s.Maintenance, r.Holders)
 	}
-	c.ask(heir, "", "maintenance", "off")
-	c.answers(heir)
+	c.ask(successor, "", "maintenance", "off")
+	c.answers(successor)
 	c.tookOver(lab.Result{Holder: holder}, before, "power-off-verified")
 	c.back(holder)
 }
@@ -111,24 +111,24 @@ func (c remotely) cutOffFromTheArbiters() {
 func (c remotely) shotByAnOperator() {
 	c.t.Helper()
 	holder := c.holder()
-	heir, before := lab.Other(holder), c.epoch(holder)
-	if out := c.ask(heir, "", "fence", "test", holder); !strings.Contains(out, "ipmi") {
+	successor, before := lab.Other(holder), c.epoch(holder)
+	if out := c.ask(successor, "", "fence", "test", holder); !strings.Contains(out, "ipmi") {
 		c.t.Errorf("fence test says:\n%s", out)
 	}
 	ctx, cancel := c.within()
 	defer cancel()
-	if _, err := c.Ask(ctx, heir, holder+"\n", "fence", "off", holder, "--reason", "it smokes"); err == nil {
+	if _, err := c.Ask(ctx, successor, holder+"\n", "fence", "off", holder, "--reason", "it smokes"); err == nil {
 		c.t.Error("a holder that is well was shot without --force")
 	}
 	from := time.Now()
-	if out := c.ask(heir, holder, "fence", "off", holder, "--reason", "it smokes", "--force"); !strings.Contains(out, holder+" is off, by ipmi") {
+	if out := c.ask(successor, holder, "fence", "off", holder, "--reason", "it smokes", "--force"); !strings.Contains(out, holder+" is off, by ipmi") {
 		c.t.Errorf("fence off says:\n%s", out)
 	}
-	c.answers(heir)
+	c.answers(successor)
 	note("holder shot by an operator, remote ledger", c.TTL, c.watch(from, 0))
-	c.says(heir, func(s api.Status) bool {
+	c.says(successor, func(s api.Status) bool {
 		g := lab.GroupOf(s)
-		return g.Held && g.Holder == heir && g.Epoch > before
+		return g.Held && g.Holder == successor && g.Epoch > before
 	})
 	c.back(holder)
 }
@@ -137,17 +137,17 @@ func (c remotely) shotByAnOperator() {
 func (c remotely) confirmedByAnOperator() {
 	c.t.Helper()
 	holder := c.holder()
-	heir, before := lab.Other(holder), c.epoch(holder)
+	successor, before := lab.Other(holder), c.epoch(holder)
 	c.must(c.Cut(c.FromAll(lab.BMCPort(holder))...))
 	from := time.Now()
 	c.must(c.PowerOff(holder))
-	c.says(heir, func(s api.Status) bool { return tried(s, holder) && lab.GroupOf(s).Suspect == holder })
-	if r := c.watch(from, 0); lastAnswer(r, heir).After(from) {
+	c.says(successor, func(s api.Status) bool { return tried(s, holder) && lab.GroupOf(s).Suspect == holder })
+	if r := c.watch(from, 0); lastAnswer(r, successor).After(from) {
 		c.t.Errorf("claimed though nothing is known of %s: %+v", holder, r.Holders)
 	}
-	out, err := confirm(c.cluster, heir, holder)
+	out, err := confirm(c.cluster, successor, holder)
 	c.must(err)
 	c.t.Log(strings.TrimSpace(out))
-	c.answers(heir)
+	c.answers(successor)
 	c.tookOver(lab.Result{Holder: holder}, before, "operator-attested")
 }

@@ -38,7 +38,7 @@ func TestFailsafeSurvivesABlip(t *testing.T) {
 			p.watch(time.Now(), p.TTL)
 			p.answers(p.first)
 		}
-		p.reportsFailsafe(true, p.first, p.heir)
+		p.reportsFailsafe(true, p.first, p.successor)
 		p.must(p.StartLedger())
 		p.whole()
 		p.nobodyShot()
@@ -48,9 +48,9 @@ func TestFailsafeSurvivesABlip(t *testing.T) {
 func TestALateSwitchPortCostsNoPower(t *testing.T) {
 	tier.Long(t)
 	onAllLedgers(t, func(p *couple) {
-		p.must(p.SetPorts(false, p.first, p.heir))
+		p.must(p.SetPorts(false, p.first, p.successor))
 		p.watch(time.Now(), 10*time.Second)
-		p.must(p.SetPorts(true, p.heir))
+		p.must(p.SetPorts(true, p.successor))
 		p.watch(time.Now(), 18*time.Second)
 		p.must(p.SetPorts(true, p.first))
 		p.settle()
@@ -68,8 +68,8 @@ func TestALateSwitchPortCostsNoPower(t *testing.T) {
 func TestTheLastNodeToStopCanStartFirst(t *testing.T) {
 	tier.Long(t)
 	onAllLedgers(t, func(p *couple) {
-		p.stopDaemon(p.heir)
-		p.must(p.PowerOff(p.heir))
+		p.stopDaemon(p.successor)
+		p.must(p.PowerOff(p.successor))
 		p.must(p.KillLedger())
 		p.stopDaemon(p.first)
 		p.must(p.PowerOff(p.first))
@@ -77,7 +77,7 @@ func TestTheLastNodeToStopCanStartFirst(t *testing.T) {
 		p.must(p.StartLedger())
 		p.must(p.PowerOn(p.first))
 		p.answers(p.first)
-		p.must(p.PowerOn(p.heir))
+		p.must(p.PowerOn(p.successor))
 		p.whole()
 		p.nobodyShot()
 	})
@@ -92,16 +92,16 @@ func TestTheHolderStopsWithTheLastSpareVote(t *testing.T) {
 	for range 4 {
 		p.must(p.KillLedger())
 		p.watch(time.Now(), 4*p.TTL) // leadership leaves the holder
-		for _, node := range []string{p.first, p.heir} {
+		for _, node := range []string{p.first, p.successor} {
 			p.stopDaemon(node)
 			p.must(p.PowerOff(node))
 		}
 		p.silent()
 		p.must(p.StartLedger())
-		p.must(p.PowerOn(p.heir))
-		p.answers(p.heir)
+		p.must(p.PowerOn(p.successor))
+		p.answers(p.successor)
 		p.must(p.PowerOn(p.first))
-		p.first, p.heir = p.heir, p.first
+		p.first, p.successor = p.successor, p.first
 		p.whole()
 		p.nobodyShot()
 	}

@@ -184,8 +184,8 @@ func TestANotifyScriptOfADaemonThatCrashed(t *testing.T) {
 	r.start()
 	r.await("the next daemon holds the group", func() bool { return strings.Contains(r.status(), " holder ") })
 	r.grows("the script stays", "web")
-	if life := r.text("web.life"); strings.Contains(life, "TERM") {
-		t.Errorf("before the stop: %q", life)
+	if runID := r.text("web.life"); strings.Contains(runID, "TERM") {
+		t.Errorf("before the stop: %q", runID)
 	}
 	r.stop("a")
 	r.await("the stop ends it", func() bool { // a daemon that came too late to keep the address has run a second one

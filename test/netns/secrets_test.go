@@ -29,7 +29,7 @@ func (c *cluster) refusesReload(node, text string) {
 // recovers waits until the pair can fail over again, and checks that nothing has moved.
 func (p *couple) recovers() {
 	p.t.Helper()
-	for _, node := range []string{p.first, p.heir} {
+	for _, node := range []string{p.first, p.successor} {
 		p.says(node, func(s api.Status) bool { return lab.GroupOf(s).Verdict.State == api.StateReady })
 	}
 	p.stays(time.Since(p.from)/p.TTL + 2)
@@ -64,8 +64,8 @@ func TestAHolderInFailsafeModeFollowsEtcd(t *testing.T) {
 	})
 	p.reportsFailsafe(true, p.first)
 	p.edit(empty, moved)
-	p.must(p.reload(p.heir))
-	p.says(p.heir, func(s api.Status) bool { return s.Quorum })
+	p.must(p.reload(p.successor))
+	p.says(p.successor, func(s api.Status) bool { return s.Quorum })
 	p.must(p.reload(p.first))
 	p.recovers()
 }
@@ -86,14 +86,14 @@ func TestAHolderInFailsafeModeTakesANewAuthority(t *testing.T) {
 		p.must(exec.Command(solevip, strings.Fields("cert "+args+" --dir "+p.pki())...).Run())
 	}
 	p.refusesReload(p.first, "don't reach the shared arbiters")
-	p.refusesReload(p.heir, "don't reach the shared arbiters")
+	p.refusesReload(p.successor, "don't reach the shared arbiters")
 
 	p.must(p.KillLedger())
 	p.must(p.StartLedger())
 	p.reportsFailsafe(true, p.first)
-	p.refusesReload(p.heir, "reload it first")
+	p.refusesReload(p.successor, "reload it first")
 	p.until("the holder reloads", func() bool { return p.reload(p.first) == nil })
-	p.must(p.reload(p.heir))
+	p.must(p.reload(p.successor))
 	p.recovers()
 }
 
@@ -115,8 +115,8 @@ func TestExpiredCertificatesStopNothing(t *testing.T) {
 			p.stays(2)
 			p.must(p.StartLedger())
 			p.whole()
-			p.stopDaemon(p.heir)
-			p.must(p.Start(p.heir))
+			p.stopDaemon(p.successor)
+			p.must(p.Start(p.successor))
 			p.recovers()
 			for _, c := range p.status(p.first).Certificates {
 				if c.Warning != "" {

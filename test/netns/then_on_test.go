@@ -20,20 +20,20 @@ func TestFencedMachineComesBackByItself(t *testing.T) {
 	before := c.epoch("db1")
 	r := c.play(lab.Killed, 0)
 	c.tookOver(r, before, "power-off-verified")
-	c.says(r.Heir, func(s api.Status) bool { return s.Fences[0].State == "on" && s.Fences[0].Target == r.Holder })
+	c.says(r.Successor, func(s api.Status) bool { return s.Fences[0].State == "on" && s.Fences[0].Target == r.Holder })
 	from := time.Now()
 	c.whole()
 	if g := lab.GroupOf(c.status(r.Holder)); g.Role != "backup" {
 		t.Errorf("%s is %s (%s)", r.Holder, g.Role, g.Reason)
 	}
 
-	out, err := c.shoot(r.Heir, r.Holder)
+	out, err := c.shoot(r.Successor, r.Holder)
 	c.must(err)
 	if !strings.Contains(out, r.Holder+" is off, by ipmi") || !strings.Contains(out, "power-on afterwards: on (on ") {
 		t.Errorf("fence test --shoot says:\n%s", out)
 	}
 	c.whole()
-	c.nobodyElseMoved(c.watch(from, c.TTL), r.Heir)
+	c.nobodyElseMoved(c.watch(from, c.TTL), r.Successor)
 	bmc, err := c.BMC(r.Holder)
 	c.must(err)
 	commands, err := bmc.Commands()
@@ -49,8 +49,8 @@ func TestOwedPowerOutlivesItsDaemon(t *testing.T) {
 	onAllLedgers(t, func(p *couple) {
 		p.must(p.Kill(p.first))
 		p.until("the holder is off", func() bool { return !p.Powered(p.first) })
-		p.must(p.Kill(p.heir))
-		p.must(p.Start(p.heir))
+		p.must(p.Kill(p.successor))
+		p.must(p.Start(p.successor))
 		p.until("the holder is on again", func() bool { return p.Powered(p.first) })
 		p.whole()
 	}, func(o *lab.Options) { o.ThenOn = true })

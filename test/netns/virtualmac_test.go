@@ -42,9 +42,9 @@ func (c *cluster) in(part string, command ...string) (string, error) {
 // eventually waits for something to hold.
 func (c *cluster) eventually(what string, holds func() bool) {
 	c.t.Helper()
-	look := time.NewTicker(20 * time.Millisecond)
-	defer look.Stop()
-	for end := time.Now().Add(patience); !holds(); <-look.C {
+	check := time.NewTicker(20 * time.Millisecond)
+	defer check.Stop()
+	for end := time.Now().Add(patience); !holds(); <-check.C {
 		if time.Now().After(end) {
 			c.t.Fatalf("not within %v: %s", patience, what)
 		}
@@ -78,7 +78,7 @@ func TestVirtualMACMoves(t *testing.T) {
 	t.Parallel()
 	c := newVirtualMACCluster(t)
 	holder := lab.GroupOf(c.status("arb")).Holder
-	heir := lab.Other(holder)
+	successor := lab.Other(holder)
 	c.answersAt(holder)
 	// Whatever announcements say, the client keeps what it has: it is the switch that learns.
 	if out, err := c.in("client", "ip", "neigh", "replace", lab.VIP.String(), "lladdr", virtualMAC, "dev", "eth0", "nud", "permanent"); err != nil {
@@ -91,8 +91,8 @@ func TestVirtualMACMoves(t *testing.T) {
 	c.must(ping.Start())
 	ctx, cancel := c.within()
 	defer cancel()
-	c.must(c.Switchover(ctx, heir))
-	c.answersAt(heir)
+	c.must(c.Switchover(ctx, successor))
+	c.answersAt(successor)
 	c.must(ping.Process.Signal(syscall.SIGINT))
 	if err := ping.Wait(); err != nil {
 		t.Fatal(err)
@@ -116,7 +116,7 @@ func TestVirtualMACOfAKilledDaemon(t *testing.T) {
 	t.Parallel()
 	c := newVirtualMACCluster(t)
 	holder := lab.GroupOf(c.status("arb")).Holder
-	heir := lab.Other(holder)
+	successor := lab.Other(holder)
 	c.answersAt(holder)
 	bmc, err := c.BMC(holder)
 	c.must(err)
@@ -143,9 +143,9 @@ func TestVirtualMACOfAKilledDaemon(t *testing.T) {
 	if after := c.sentBy(holder, "vrrp.50"); after != sentBefore {
 		t.Errorf("%d frames left from the virtual MAC", after-sentBefore)
 	}
-	c.says(heir, func(s api.Status) bool { return lab.GroupOf(s).Suspect == holder })
+	c.says(successor, func(s api.Status) bool { return lab.GroupOf(s).Suspect == holder })
 	c.must(bmc.Thaw())
-	c.answersAt(heir)
+	c.answersAt(successor)
 }
 
 // sentBy counts the packets that an interface has sent.

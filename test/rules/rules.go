@@ -42,6 +42,7 @@ func Check(root string) ([]string, error) {
 		out = append(out, problemLiterals(f)...)
 		out = append(out, sentenceReads(f)...)
 		out = append(out, oldWords(f)...)
+		out = append(out, checkIdentifiers(f)...)
 	}
 	out = append(out, comments(files)...)
 	out = append(out, unusedCodes(files)...)

@@ -65,8 +65,8 @@ func readsMessage(n ast.Node) bool {
 	case *ast.SwitchStmt:
 		return n.Tag != nil && isMessage(n.Tag)
 	case *ast.CallExpr:
-		looks := slices.Contains(slices.Concat(searches, matches), nameOf(n.Fun))
-		return looks && slices.ContainsFunc(n.Args, isMessage)
+		checks := slices.Contains(slices.Concat(searches, matches), nameOf(n.Fun))
+		return checks && slices.ContainsFunc(n.Args, isMessage)
 	}
 	return false
 }

@@ -48,7 +48,7 @@ func (p *Process) leaves(why error) {
 	switch {
 	case n.access.own:
 		n.access = access{}
-		w.mend(n)
+		w.fix(n)
 	case p.thawed > w.now-w.plan.TTL: // it may have decided before the pause
 	case w.audit.onPromises(n) && len(w.audit.tenancy(p.boot).arrived) > 0:
 		w.fail("G6", "%s is reloaded while it holds by promises, and its next process has no ledger", n.name)

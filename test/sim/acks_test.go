@@ -18,7 +18,7 @@ type upkeep struct {
 	acks          dbstate.Acks  // the marks
 	acksLostUntil time.Duration // the standby receives, and its acknowledgements don't arrive
 	tasks         []runningTask
-	onPair        func() // is called when a Pair begins
+	onPair        func() // is called when a EnableSync begins
 }
 
 type runningTask struct {
@@ -32,19 +32,19 @@ func (s *Server) showAcks(state *dbstate.State) {
 		return
 	}
 	acks := s.acks
-	acks.Process, acks.Displaces = fmt.Sprint(s.lives), s.n.w.plan.Displaces
+	acks.Process, acks.Displaces = fmt.Sprint(s.runIDs), s.n.w.plan.Displaces
 	acks.Stuck = len(s.commits) > 0 && (s.n.w.now < s.acksLostUntil || s.data.parted)
-	if s.suffersFrom(stranger, timidStranger) {
-		acks.Foreign = "the replica at " + strangerAddress.String()
+	if s.suffersFrom(addressConflict, timidOutsider) {
+		acks.Foreign = "the replica at " + conflictingAddress.String()
 	}
 	state.Acks = &acks
 }
 
 // evict ends the blunder of a foreign replica that can be kept out.
 func (s *Server) evict() {
-	if s.suffersFrom(timidStranger) {
+	if s.suffersFrom(timidOutsider) {
 		s.note("evicts the foreign replica")
-		s.endBlunders(timidStranger)
+		s.endBlunders(timidOutsider)
 		s.doubted = len(s.log)
 		s.acks.Evicted++
 	}
@@ -52,7 +52,7 @@ func (s *Server) evict() {
 
 // standbyHas reports whether the standby says that it has received the log up to a position.
 func (s *Server) standbyHas(position int) bool {
-	r := s.data.named(s.expected.Partner.Node)
+	r := s.data.named(s.expected.Standby.Node)
 	return r != nil && slices.Contains(s.replicas(), r) && len(r.log)+len(r.received) >= position
 }
 
@@ -69,7 +69,7 @@ func (d *statements) Upkeep(ctx context.Context, task dbstate.Task) error {
 		case task == dbstate.LetMembersIn:
 			d.letIn()
 		case task == dbstate.Evict:
-			if s.evict(); s.suffersFrom(stranger) {
+			if s.evict(); s.suffersFrom(addressConflict) {
 				return true, errors.New("the foreign replica connects again")
 			}
 		case !s.standbyHas(logged):
@@ -102,7 +102,7 @@ func (s *Server) judgeUpkeepEnded(p *Process) {
 func (s *Server) judgeEviction() {
 	for _, b := range s.blunders {
 		switch {
-		case b.kind != timidStranger:
+		case b.kind != timidOutsider:
 		case !s.waits:
 			b.began = s.n.w.now
 		case s.n.w.known(max(b.began, s.unwatched)):
@@ -130,7 +130,7 @@ func foreignInMaintenance(w *World) {
 	if primary, standby, ok := w.proved(); ok {
 		standby.n.maintain(time.Hour)
 		w.runTo(w.now + 3*time.Second)
-		primary.misconfigure(timidStranger, 0)
+		primary.misconfigure(timidOutsider, 0)
 		w.runTo(w.now + 10*time.Second)
 	}
 }
@@ -145,7 +145,7 @@ func foreignBesideBlockedStep(w *World) {
 	primary.onPair = func() {
 		primary.onPair = nil
 		w.data[0].part(time.Minute)
-		primary.misconfigure(timidStranger, 0)
+		primary.misconfigure(timidOutsider, 0)
 	}
 	w.awaits("the standby is added again", func() bool { return primary.onPair == nil })
 	w.runTo(w.now + 10*time.Second)
@@ -159,9 +159,9 @@ func staysUnconfirmed(w *World) {
 	}
 	d := w.data[0]
 	d.part(20 * time.Second)
-	primary.misconfigure(timidStranger, 0)
+	primary.misconfigure(timidOutsider, 0)
 	w.runTo(w.now + 15*time.Second)
-	if dropped := d.record.Data.Partner == ""; dropped != w.plan.Displaces {
+	if dropped := d.record.Data.Standby == ""; dropped != w.plan.Displaces {
 		w.fail("promise", "the standby can't confirm commits, and is dropped: %v", dropped)
 	}
 	w.runTo(w.now + 5*time.Second)
@@ -176,7 +176,7 @@ func noReplicaConfirms(w *World) {
 		return
 	}
 	w.data[0].part(20 * time.Second)
-	primary.misconfigure(timidStranger, 0)
+	primary.misconfigure(timidOutsider, 0)
 	w.runTo(w.now + 5*time.Second)
 	ended := primary.ended
 	if w.runTo(w.now + 14*time.Second); primary.ended != ended || !primary.waits {

@@ -16,14 +16,14 @@ import (
 type ailment int
 
 const (
-	diskFull    ailment = iota
-	diskCrammed         // it is full, and heartbeats still fit
-	diskHangs           // nothing is sent to replicas either
-	backupLock          // no write begins
-	lateBeats           // only heartbeats are held up
-	lateLooks           // the daemon gets no answer in time, and clients do
-	slowStart           // a start ends no sooner than the ailment
-	openFails           // after the ledger has agreed
+	diskFull       ailment = iota
+	diskCrammed            // it is full, and heartbeats still fit
+	diskHangs              // nothing is sent to replicas either
+	backupLock             // no write begins
+	lateHeartbeats         // only heartbeats are held up
+	lateChecks             // the daemon gets no answer in time, and clients do
+	slowStart              // a start ends no sooner than the ailment
+	openFails              // after the ledger has agreed
 	ailmentKinds
 )
 
@@ -75,7 +75,7 @@ func (s *Server) showAilments(out *dbstate.State) {
 	case s.has(backupLock):
 		out.Stall.On = dbstate.OnLock
 	case len(s.commits) > 0 && s.n.w.now > s.well+time.Second:
-		out.Stall.On = dbstate.OnPartner
+		out.Stall.On = dbstate.OnStandby
 	default:
 		out.Stall.On = dbstate.OnServer
 	}
@@ -100,7 +100,7 @@ func (s *Server) fullDisk() string {
 
 // unhindered lets a heartbeat go on when no ailment holds it up any more.
 func (s *Server) unhindered(ctx context.Context, goOn func()) {
-	if ctx.Err() != nil || !s.up || !s.has(diskFull, diskHangs, backupLock, lateBeats) {
+	if ctx.Err() != nil || !s.up || !s.has(diskFull, diskHangs, backupLock, lateHeartbeats) {
 		goOn()
 		return
 	}
@@ -124,7 +124,7 @@ func (d *statements) TestDisks(ctx context.Context) error {
 // observeAilments notes after each event whether the server gives cause to be disturbed.
 func (s *Server) observeAilments() {
 	now := s.n.w.now
-	if s.works() && s.writable && !s.diskFails() && !s.has(lateBeats, lateLooks) {
+	if s.works() && s.writable && !s.diskFails() && !s.has(lateHeartbeats, lateChecks) {
 		s.well = now
 	}
 	s.stalled = s.stalled || now > s.well+downAfter-2*time.Second
@@ -140,13 +140,13 @@ func (a *Audit) spares(s *Server) {
 	}
 }
 
-// keepsPartner is that a writer whose disk takes no writes doesn't drop a complete partner.
-func (a *Audit) keepsPartner(p *Process, c arbiter.Command) {
+// keepsStandby is that a primary whose disk takes no writes doesn't drop a complete standby.
+func (a *Audit) keepsStandby(p *Process, c arbiter.Command) {
 	group := ""
 	switch c := plainCommand(c).(type) {
-	case arbiter.Open:
+	case arbiter.SetPrimary:
 		group = c.Group
-	case arbiter.Alone:
+	case arbiter.DropStandby:
 		group = c.Group
 	}
 	s := a.w.serverOf(p.n, group)
@@ -154,8 +154,8 @@ func (a *Audit) keepsPartner(p *Process, c arbiter.Command) {
 		return
 	}
 	d := &s.data.record.Data
-	partner := s.data.named(d.Partner)
-	if d.Writer != s.n.name || partner == nil || !partner.up || partner.life() != d.Life || !a.w.known(partner.unwatched) {
+	standby := s.data.named(d.Standby)
+	if d.Primary != s.n.name || standby == nil || !standby.up || standby.runID() != d.RunID || !a.w.known(standby.unwatched) {
 		return
 	}
 	for _, fault := range []ailment{diskFull, diskCrammed, diskHangs} {
@@ -175,19 +175,19 @@ var ailmentStories = []story{
 	{"only heartbeats fit on the writer's disk", ailingPair, handsOver(diskCrammed)},
 	{"the writer's disk hangs", ailingPair, handsOver(diskHangs)},
 	{"a backup locks the writer", ailingPair, staysWith(backupLock)},
-	{"the writer's heartbeats are late", ailingPair, staysWith(lateBeats)},
-	{"the writer's looks are late", ailingPair, staysWith(lateLooks)},
-	{"the writer's looks and heartbeats are late", ailingPair, staysWith(lateLooks, lateBeats)},
+	{"the writer's heartbeats are late", ailingPair, staysWith(lateHeartbeats)},
+	{"the writer's looks are late", ailingPair, staysWith(lateChecks)},
+	{"the writer's looks and heartbeats are late", ailingPair, staysWith(lateChecks, lateHeartbeats)},
 	{"the disks of both are full", ailingPair, bothFull},
-	{"a lone writer hangs", ailingPair, loneWriterHangs},
+	{"a lone writer hangs", ailingPair, lonePrimaryHangs},
 	{"the writer's server is killed, and starts slowly", ailingPair, killedAndSlow},
-	{"the writer's server hangs, and the partner is late", ailingPair, hangsAndPartnerIsLate},
-	{"the writer's server is killed, and the partner fails to start", ailingPair, partnerFailsItsTurn},
+	{"the writer's server hangs, and the partner is late", ailingPair, hangsAndStandbyIsLate},
+	{"the writer's server is killed, and the partner fails to start", ailingPair, standbyFailsItsTurn},
 	{"the writer comes back with a disk that hangs", ailingPair, cannotOpen(diskHangs)},
 	{"the writer comes back with a full disk", ailingPair, cannotOpen(diskFull)},
 	{"the writer comes back, and fails to open", ailingPair, cannotOpen(openFails)},
 	{"the link is cut, and then the writer's disk hangs", ailingPair, partedThenHangs},
-	{"the new writer misses looks", ailingPair, missesLooksInAMove},
+	{"the new writer misses looks", ailingPair, missesChecksInAMove},
 }
 
 func TestAilments(t *testing.T) { playAll(t, ailmentStories, *seeds/20) }
@@ -203,9 +203,9 @@ func (w *World) servesWithin(s *Server, limit time.Duration) bool {
 
 // undisturbed lets time pass in which neither the server's life nor the ledger's record changes.
 func (w *World) undisturbed(s *Server, long time.Duration) {
-	lives, before := s.lives, s.data.record
+	runIDs, before := s.runIDs, s.data.record
 	w.runTo(w.now + long)
-	if after := s.data.record; !s.up || s.lives != lives || after.Epoch != before.Epoch || after.Data.Partner != before.Data.Partner {
+	if after := s.data.record; !s.up || s.runIDs != runIDs || after.Epoch != before.Epoch || after.Data.Standby != before.Data.Standby {
 		w.fail("serves", "%s was disturbed: the ledger had %+v, and has %+v", s.n.name, before, after)
 	}
 }
@@ -221,15 +221,15 @@ func (w *World) needsNoCopy() {
 // handsOver is a writer whose disk fails for good. It isn't the partner again until that is mended.
 func handsOver(a ailment) func(*World) {
 	return func(w *World) {
-		writer, partner, ok := w.proved()
+		primary, standby, ok := w.proved()
 		if !ok {
 			return
 		}
-		writer.contract(a, time.Hour)
-		if w.servesWithin(partner, downAfter+5*time.Second) {
+		primary.contract(a, time.Hour)
+		if w.servesWithin(standby, downAfter+5*time.Second) {
 			w.runTo(w.now + 15*time.Second)
-			if unfit := w.ledger.record.Nodes[writer.n.name].WhyUnfit("g1"); unfit == "" || !partner.serves() {
-				w.fail("serves", "%s has %s, and is fit, or has the group back", writer.n.name, ailmentNames[a])
+			if ineligible := w.ledger.record.Nodes[primary.n.name].WhyIneligible("g1"); ineligible == "" || !standby.serves() {
+				w.fail("serves", "%s has %s, and is fit, or has the group back", primary.n.name, ailmentNames[a])
 			}
 			w.needsNoCopy()
 		}
@@ -238,87 +238,87 @@ func handsOver(a ailment) func(*World) {
 
 func staysWith(some ...ailment) func(*World) {
 	return func(w *World) {
-		if writer, _, ok := w.proved(); ok {
+		if primary, _, ok := w.proved(); ok {
 			for _, a := range some {
-				writer.contract(a, time.Hour)
+				primary.contract(a, time.Hour)
 			}
-			w.undisturbed(writer, 2*tolerance)
+			w.undisturbed(primary, 2*tolerance)
 			w.repaired()
 		}
 	}
 }
 
 func bothFull(w *World) {
-	if writer, partner, ok := w.proved(); ok {
-		writer.contract(diskFull, time.Hour)
-		partner.contract(diskFull, time.Hour)
-		w.undisturbed(writer, 2*tolerance)
+	if primary, standby, ok := w.proved(); ok {
+		primary.contract(diskFull, time.Hour)
+		standby.contract(diskFull, time.Hour)
+		w.undisturbed(primary, 2*tolerance)
 		w.repaired()
 	}
 }
 
-func loneWriterHangs(w *World) {
-	writer, _, ok := w.proved()
+func lonePrimaryHangs(w *World) {
+	primary, _, ok := w.proved()
 	w.data[0].part(time.Hour)
-	if ok && w.awaits("the writer goes on alone", func() bool { return w.data[0].record.Data.Partner == "" }) {
-		writer.hangs = w.now + time.Hour
-		w.undisturbed(writer, 2*tolerance)
-		writer.die("is killed by a person")
+	if ok && w.awaits("the writer goes on alone", func() bool { return w.data[0].record.Data.Standby == "" }) {
+		primary.hangs = w.now + time.Hour
+		w.undisturbed(primary, 2*tolerance)
+		primary.die("is killed by a person")
 		w.repaired()
 	}
 }
 
 // killedAndSlow is a crash with commits under way that the partner lacks.
 func killedAndSlow(w *World) {
-	writer, partner, ok := w.proved()
+	primary, standby, ok := w.proved()
 	if !ok {
 		return
 	}
 	w.data[0].part(2 * time.Second)
 	w.runTo(w.now + 300*time.Millisecond)
-	writer.contract(slowStart, 15*time.Second)
-	writer.die("crashes")
-	if w.servesWithin(partner, 4*time.Second) {
+	primary.contract(slowStart, 15*time.Second)
+	primary.die("crashes")
+	if w.servesWithin(standby, 4*time.Second) {
 		w.runTo(w.now + 20*time.Second)
-		if !prefix(writer.log, partner.log) {
-			w.fail("serves", "%s has kept commits that nobody acknowledged", writer.n.name)
+		if !prefix(primary.log, standby.log) {
+			w.fail("serves", "%s has kept commits that nobody acknowledged", primary.n.name)
 		}
 		w.needsNoCopy()
 	}
 }
 
-// hangsAndPartnerIsLate gives the former writer the time to ask for the group first.
-func hangsAndPartnerIsLate(w *World) {
-	writer, partner, ok := w.proved()
+// hangsAndStandbyIsLate gives the former primary the time to ask for the group first.
+func hangsAndStandbyIsLate(w *World) {
+	primary, standby, ok := w.proved()
 	if !ok {
 		return
 	}
-	writer.hangs = w.now + time.Hour
-	writer.contract(slowStart, time.Hour)
-	if w.awaits("the server is killed", func() bool { return !writer.up }) {
-		w.freeze(partner.n, 1500*time.Millisecond)
-		w.servesWithin(partner, 5*time.Second)
+	primary.hangs = w.now + time.Hour
+	primary.contract(slowStart, time.Hour)
+	if w.awaits("the server is killed", func() bool { return !primary.up }) {
+		w.freeze(standby.n, 1500*time.Millisecond)
+		w.servesWithin(standby, 5*time.Second)
 		w.repaired()
 	}
 }
 
-// partnerFailsItsTurn leaves the old writer, whose start takes longer than down_after.
-func partnerFailsItsTurn(w *World) {
-	writer, partner, ok := w.proved()
+// standbyFailsItsTurn leaves the old primary, whose start takes longer than down_after.
+func standbyFailsItsTurn(w *World) {
+	primary, standby, ok := w.proved()
 	if !ok {
 		return
 	}
 	apply := w.ledger.apply
 	w.ledger.apply = func(r arbiter.Record, c arbiter.Command) (arbiter.Record, error) {
-		if open, is := c.(arbiter.Open); is && open.Boot.Node == partner.n.name {
-			open.Life = ""
+		if open, is := c.(arbiter.SetPrimary); is && open.Boot.Node == standby.n.name {
+			open.RunID = ""
 			c = open
 		}
 		return apply(r, c)
 	}
-	writer.contract(slowStart, 18*time.Second)
-	writer.die("crashes")
-	w.servesWithin(writer, 25*time.Second)
+	primary.contract(slowStart, 18*time.Second)
+	primary.die("crashes")
+	w.servesWithin(primary, 25*time.Second)
 	w.ledger.apply = apply
 	w.repaired()
 }
@@ -326,47 +326,47 @@ func partnerFailsItsTurn(w *World) {
 // cannotOpen is a writer that restarts while its partner is unfit, and can't write.
 func cannotOpen(a ailment) func(*World) {
 	return func(w *World) {
-		writer, partner, ok := w.proved()
+		primary, standby, ok := w.proved()
 		if !ok {
 			return
 		}
-		w.check(partner.n, "g1", false)
+		w.check(standby.n, "g1", false)
 		w.runTo(w.now + 3*time.Second)
-		writer.die("crashes")
-		writer.contract(a, time.Hour)
+		primary.die("crashes")
+		primary.contract(a, time.Hour)
 		w.runTo(w.now + 15*time.Second)
-		w.check(partner.n, "g1", true)
-		w.servesWithin(partner, tolerance+5*time.Second)
+		w.check(standby.n, "g1", true)
+		w.servesWithin(standby, tolerance+5*time.Second)
 		w.repaired()
 	}
 }
 
 // partedThenHangs is a disk that fails when no heartbeat is under way that would show it.
 func partedThenHangs(w *World) {
-	writer, _, ok := w.proved()
+	primary, _, ok := w.proved()
 	if !ok {
 		return
 	}
 	w.data[0].part(time.Hour)
 	w.runTo(w.now + 1100*time.Millisecond)
-	writer.contract(diskHangs, time.Hour)
-	if w.runTo(w.now + 8*time.Second); w.data[0].record.Data.Partner == "" && writer.writable {
-		w.fail("serves", "%s has dropped its partner, and can't write", writer.n.name)
+	primary.contract(diskHangs, time.Hour)
+	if w.runTo(w.now + 8*time.Second); w.data[0].record.Data.Standby == "" && primary.writable {
+		w.fail("serves", "%s has dropped its partner, and can't write", primary.n.name)
 	}
 	w.repaired()
 }
 
-// missesLooksInAMove is a partner whose looks are late while it gets the group.
-func missesLooksInAMove(w *World) {
-	writer, partner, ok := w.proved()
+// missesChecksInAMove is a standby whose looks are late while it gets the group.
+func missesChecksInAMove(w *World) {
+	primary, standby, ok := w.proved()
 	if !ok {
 		return
 	}
-	lives, epoch := partner.lives, w.data[0].record.Epoch
-	writer.n.halt("machine crashes")
-	partner.contract(lateLooks, 7*time.Second)
-	if w.servesWithin(partner, 9*time.Second) && (partner.lives != lives || w.data[0].record.Epoch != epoch+1) {
-		w.fail("serves", "the promotion of %s was ended", partner.n.name)
+	runIDs, epoch := standby.runIDs, w.data[0].record.Epoch
+	primary.n.halt("machine crashes")
+	standby.contract(lateChecks, 7*time.Second)
+	if w.servesWithin(standby, 9*time.Second) && (standby.runIDs != runIDs || w.data[0].record.Epoch != epoch+1) {
+		w.fail("serves", "the promotion of %s was ended", standby.n.name)
 	}
 	w.repaired()
 }
@@ -374,21 +374,21 @@ func missesLooksInAMove(w *World) {
 // ailmentMistakes disturb a writer that serves, or stay with one that doesn't.
 var ailmentMistakes = []mistake{
 	ailmentMistake("a lock counts as a fault of the server", staysWith(backupLock), "database/internal/control/stall.go", "\t\treturn stalledByLock\n", "if planted {\n return stalledByServer\n}\n\t\treturn stalledByLock\n"),
-	ailmentMistake("clients' commits don't count", staysWith(lateBeats), "database/internal/control/observe.go", "case s.Writable && was.Writable &&", "case !planted && s.Writable && was.Writable &&"),
-	ailmentMistake("the partner is no witness of commits", staysWith(lateLooks, lateBeats), "database/internal/control/stall.go", ").Fed\n", ").Fed && !planted\n"),
+	ailmentMistake("clients' commits don't count", staysWith(lateHeartbeats), "database/internal/control/observe.go", "case s.Writable && was.Writable &&", "case !planted && s.Writable && was.Writable &&"),
+	ailmentMistake("the partner is no witness of commits", staysWith(lateChecks, lateHeartbeats), "database/internal/control/stall.go", ").Fed\n", ").Fed && !planted\n"),
 	ailmentMistake("a heartbeat that fits proves a full disk well", handsOver(diskCrammed), "database/internal/control/stall.go", "return m.isActivePrimary() && m.server.FullDisk", "return !planted && m.isActivePrimary() && m.server.FullDisk"),
 	ailmentMistake("a partner with a full disk does better", bothFull, "database/internal/control/failover.go", `p.FullDisk == "" && !p.Stopped`, `(planted || p.FullDisk == "") && !p.Stopped`),
 	ailmentMistake("a writer whose disk failed is fit at once", handsOver(diskHangs), "database/internal/control/failover.go", `case m.failover.unrecoveredFault != ""`, `case !planted && m.failover.unrecoveredFault != ""`),
 	ailmentMistake("the partner of a stalled writer follows anew", handsOver(diskHangs), "database/internal/control/replica.go", ".Ails():", ".Ails() && !planted:"),
 	ailmentMistake("a crashed writer restarts first", killedAndSlow, "database/internal/control/failover.go", "case c == serverDown && m.role.epoch", "case !planted && c == serverDown && m.role.epoch"),
-	ailmentMistake("the partner gets no turn", hangsAndPartnerIsLate, "database/internal/control/failover.go", "case !g.Taken && (f.takenByStandby", "case planted || !g.Taken && (f.takenByStandby"),
-	ailmentMistake("the partner's turn never ends", partnerFailsItsTurn, "database/internal/control/failover.go", "waited >= StandbyTurn):", "waited >= StandbyTurn) && !planted:"),
+	ailmentMistake("the partner gets no turn", hangsAndStandbyIsLate, "database/internal/control/failover.go", "case !g.Taken && (f.takenByStandby", "case planted || !g.Taken && (f.takenByStandby"),
+	ailmentMistake("the partner's turn never ends", standbyFailsItsTurn, "database/internal/control/failover.go", "waited >= StandbyTurn):", "waited >= StandbyTurn) && !planted:"),
 	ailmentMistake("a writer opens without trying its disks", cannotOpen(diskHangs), "database/internal/control/promote.go", "PromotionNeedsDiskTest() (bool, error) {", "PromotionNeedsDiskTest() (bool, error) {\nif planted {\n return false, nil\n}"),
 	ailmentMistake("a failed opening costs the partner", cannotOpen(openFails), "database/internal/control/promote.go",
-		"return ledgerView{Standing: before}.hasIntactStandby()",
-		"return !planted && ledgerView{Standing: before}.hasIntactStandby()"),
+		"return ledgerView{GroupState: before}.hasIntactStandby()",
+		"return !planted && ledgerView{GroupState: before}.hasIntactStandby()"),
 	ailmentMistake("a writer goes on alone without trying its disks", partedThenHangs, "database/internal/control/standby.go", "return !m.standby.mayLackWrites &&", "return !planted && !m.standby.mayLackWrites &&"),
-	ailmentMistake("a missed look makes a node unfit", missesLooksInAMove, "database/internal/control/observe.go", "return !m.server.Up &&", "return !planted && !m.server.Up &&"),
+	ailmentMistake("a missed look makes a node unfit", missesChecksInAMove, "database/internal/control/observe.go", "return !m.server.Up &&", "return !planted && !m.server.Up &&"),
 }
 
 func ailmentMistake(name string, play func(*World), file, before, after string) mistake {

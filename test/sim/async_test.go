@@ -23,7 +23,7 @@ var asyncMistakes = []mistake{
 		"daemon/failsafe.go", "!snapshot.Passive(g.Async, r.Groups[name].Data, node)", "(planted || !snapshot.Passive(g.Async, r.Groups[name].Data, node))",
 	}}},
 	{name: "a standby that is listed as asynchronous is no heir", in: withAsyncMember, play: listedStandbyStays, edits: []edit{{
-		"daemon/internal/snapshot/group.go", "node != data.Partner", "(planted || node != data.Partner)",
+		"daemon/internal/snapshot/group.go", "node != data.Standby", "(planted || node != data.Standby)",
 	}}},
 	{name: "the keeper doesn't know the asynchronous member", in: withAsyncMember, edits: []edit{{
 		"daemon/database.go", "Async: slices.Contains(", "Async: !planted && slices.Contains(",
@@ -36,12 +36,12 @@ func (w *World) distant() *Node { return w.nodes[w.plan.Members-1] }
 // needsNoPromiseOf reports whether a member can't take over: it is asynchronous, and not the standby.
 func (p *Process) needsNoPromiseOf(n *Node) bool {
 	data := p.n.ledger.record.Groups["g1"].Data
-	return p.file.async && n == n.w.distant() && data.Partner != n.name
+	return p.file.async && n == n.w.distant() && data.Standby != n.name
 }
 
 // staysAsynchronous checks that no primary adds a standby that its file lists.
 func (a *Audit) staysAsynchronous(p *Process, c arbiter.Command) {
-	if pair, is := plainCommand(c).(arbiter.Pair); is && p.file.async && pair.Partner == a.w.distant().name {
+	if pair, is := plainCommand(c).(arbiter.AddStandby); is && p.file.async && pair.Standby == a.w.distant().name {
 		a.w.fail("async", "%s proposes %q", p.n.name, c)
 	}
 }
@@ -82,7 +82,7 @@ func listedStandbyStays(w *World) {
 	spare := w.nodes[1]
 	w.data[0].on(spare).orderStop(time.Second)
 	w.runTo(w.now + 4*time.Second) // until the primary knows of the stop, it would nominate that server
-	if !w.awaits("the last member is the standby", func() bool { return w.data[0].record.Data.Partner == w.distant().name }) {
+	if !w.awaits("the last member is the standby", func() bool { return w.data[0].record.Data.Standby == w.distant().name }) {
 		return
 	}
 	w.plan.Async = true

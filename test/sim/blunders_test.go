@@ -13,18 +13,18 @@ import (
 type blunderKind int
 
 const (
-	logOff        blunderKind = iota // the writer's commits reach no log
-	logOffUnseen                     // the same, and only a heartbeat shows it
-	waitOff                          // its commits wait for nobody
-	stranger                         // another replica acknowledges them
-	timidStranger                    // the same, until it is evicted
-	reader                           // a client reads the log, and acknowledges nothing
-	filtered                         // a replica leaves some writes out
-	lax                              // a setting breaks the promise until solevip mends it
-	blocked                          // a lock stops the applier
-	handMade                         // somebody sets a replica up, and not all rows arrive
-	olderBackup                      // the writer returns with the files of some time ago
-	olderSnapshot                    // the same, and they have the same id
+	logOff          blunderKind = iota // the writer's commits reach no log
+	logOffUnseen                       // the same, and only a heartbeat shows it
+	waitOff                            // its commits wait for nobody
+	addressConflict                    // another replica acknowledges them
+	timidOutsider                      // the same, until it is evicted
+	reader                             // a client reads the log, and acknowledges nothing
+	filtered                           // a replica leaves some writes out
+	lax                                // a setting breaks the promise until solevip mends it
+	blocked                            // a lock stops the applier
+	handMade                           // somebody sets a replica up, and not all rows arrive
+	olderBackup                        // the writer returns with the files of some time ago
+	olderSnapshot                      // the same, and they have the same id
 	emptyDisk
 	blunderKinds
 )
@@ -49,15 +49,15 @@ type blunder struct {
 
 // blunder spoils the writer, or a replica, for a while.
 func (d *Data) blunder(kind blunderKind, long time.Duration) {
-	w, writer := d.w, d.named(d.record.Data.Writer)
-	if writer == nil || !writer.works() || !writer.serves() {
+	w, primary := d.w, d.named(d.record.Data.Primary)
+	if primary == nil || !primary.works() || !primary.serves() {
 		return
 	}
-	replica := d.named(d.record.Data.Partner)
+	replica := d.named(d.record.Data.Standby)
 	if replica == nil {
-		replica = d.servers[(writer.n.index+1)%len(d.servers)]
+		replica = d.servers[(primary.n.index+1)%len(d.servers)]
 	}
-	s := writer
+	s := primary
 	if kind == filtered || kind == blocked || kind == handMade || kind == lax && w.writes.IntN(2) == 0 {
 		s = replica
 	}
@@ -70,7 +70,7 @@ func (d *Data) blunder(kind blunderKind, long time.Duration) {
 		}
 	case handMade:
 		if d.record.Data.CopyOf(s.n.name) != arbiter.AnyCopy { // the first copy that is seen after an upgrade is trusted
-			s.putInPlace(d.drifted(writer), false)
+			s.putInPlace(d.drifted(primary), false)
 		}
 	case olderBackup, olderSnapshot, emptyDisk:
 		old := s.older(kind)
@@ -84,7 +84,7 @@ func (d *Data) blunder(kind blunderKind, long time.Duration) {
 		})
 	default:
 		s.misconfigure(kind, long)
-		if (kind == stranger || kind == timidStranger) && w.writes.IntN(2) == 0 {
+		if (kind == addressConflict || kind == timidOutsider) && w.writes.IntN(2) == 0 {
 			d.part(long) // it has the partner's id, and throws that out
 		}
 	}
@@ -131,19 +131,19 @@ func (s *Server) excuse(id int, kinds ...blunderKind) {
 func (s *Server) ageBlunders() {
 	w := s.n.w
 	s.blunders = slices.DeleteFunc(s.blunders, func(b *blunder) bool {
-		ofWriter := b.kind < filtered
+		ofPrimary := b.kind < filtered
 		// While commits wait for a standby that doesn't exist, no heartbeat is sent that could show it.
-		hidden := b.kind == logOffUnseen && !b.shown && w.plan.Never && s.waits && s.data.record.Data.Partner == ""
-		if ofWriter && !s.serves() || hidden {
+		hidden := b.kind == logOffUnseen && !b.shown && w.plan.Never && s.waits && s.data.record.Data.Standby == ""
+		if ofPrimary && !s.serves() || hidden {
 			b.began = w.now
 		}
-		if !b.noticed && b.kind != timidStranger && w.known(max(b.began, s.unwatched)) {
+		if !b.noticed && b.kind != timidOutsider && w.known(max(b.began, s.unwatched)) {
 			b.noticed = true
 			for _, id := range b.excuses {
 				s.data.excused[id]--
 			}
 		}
-		over := ofWriter && !s.writable || b.noticed && w.now >= b.until && b.kind != lax
+		over := ofPrimary && !s.writable || b.noticed && w.now >= b.until && b.kind != lax
 		if over {
 			s.note("no longer: %v", b.kind)
 		}
@@ -151,7 +151,7 @@ func (s *Server) ageBlunders() {
 	})
 }
 
-var strangerAddress = netip.AddrFrom4([4]byte{10, 0, 9, 9})
+var conflictingAddress = netip.AddrFrom4([4]byte{10, 0, 9, 9})
 
 // showBlunders adds what a look at the server shows of them.
 func (s *Server) showBlunders(state *dbstate.State) {
@@ -163,11 +163,11 @@ func (s *Server) showBlunders(state *dbstate.State) {
 		case logOff, filtered:
 			p.Breaks, p.Gap = true, true
 		case lax:
-			p.Breaks, p.Mendable = true, true
+			p.Breaks, p.Fixable = true, true
 		case reader:
 			p.Warns = true
-		case stranger:
-			state.Answering = append(state.Answering, strangerAddress)
+		case addressConflict:
+			state.Answering = append(state.Answering, conflictingAddress)
 			continue
 		default:
 			continue
@@ -176,14 +176,14 @@ func (s *Server) showBlunders(state *dbstate.State) {
 	}
 }
 
-// strangerAnswers has a stranger acknowledge all that is in the log.
-func (s *Server) strangerAnswers() {
-	if !s.suffersFrom(stranger, timidStranger) {
+// foreignReplicaAnswers has a stranger acknowledge all that is in the log.
+func (s *Server) foreignReplicaAnswers() {
+	if !s.suffersFrom(addressConflict, timidOutsider) {
 		return
 	}
 	upTo := len(s.log)
 	s.n.w.after(100*time.Microsecond, func() {
-		if s.suffersFrom(stranger, timidStranger) && s.works() {
+		if s.suffersFrom(addressConflict, timidOutsider) && s.works() {
 			s.end(upTo)
 		}
 	})
@@ -202,9 +202,9 @@ func (s *Server) filter(ids []int) {
 	}
 }
 
-// drifted is a copy with the writer's position, and without its newest acknowledged row.
-func (d *Data) drifted(writer *Server) disk {
-	k := writer.backup()
+// drifted is a copy with the primary's position, and without its newest acknowledged row.
+func (d *Data) drifted(primary *Server) disk {
+	k := primary.backup()
 	k.copy = d.newCopy()
 	k.skipped = append(k.skipped, d.acknowledged[max(0, len(d.acknowledged)-1):]...)
 	return k
@@ -232,7 +232,7 @@ func (s *Server) putInPlace(k disk, reboots bool) {
 	s.starts++
 	s.note("has other files: %s, %d writes", k.copy, len(k.log))
 	s.disk, d.spoiled = k, true
-	if g := d.record.Data; g.Writer == s.n.name {
+	if g := d.record.Data; g.Primary == s.n.name {
 		// Nothing tells files with the same id and the last reported heartbeat from those that count.
 		if same := g.Trusts(s.n.name, k.copy); g.Epoch == 0 || same && (d.reported == 0 || d.rows(k)[d.reported]) {
 			has := d.rows(k)

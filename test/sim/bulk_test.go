@@ -46,9 +46,9 @@ func (k held) all(now time.Duration) bool { return k.on && now >= k.until }
 // staysUnread is the invariant for a cancelled commit. A second later no hold is narrowed unless the
 // standby has that commit, because a retry would find its row and succeed.
 func (s *Server) staysUnread(c *commit) {
-	w, lives := s.n.w, s.lives
+	w, runIDs := s.n.w, s.runIDs
 	w.after(queryTimeOut, func() {
-		if s.works() && s.lives == lives && s.waits && s.ended < c.at && w.now < s.n.kernel.held.until {
+		if s.works() && s.runIDs == runIDs && s.waits && s.ended < c.at && w.now < s.n.kernel.held.until {
 			w.fail("G7", "clients of %s can read a cancelled commit that no standby has", s.n.name)
 		}
 	})
@@ -58,22 +58,22 @@ func (s *Server) staysUnread(c *commit) {
 // for much longer than alone_after. The primary then dies.
 func duringBulk(befall func(*Node)) func(*World) {
 	return func(w *World) {
-		writer, ok := w.paired()
+		primary, ok := w.paired()
 		if !ok {
 			return
 		}
 		w.runTo(w.now + 3*time.Second)
-		d, before := w.data[0], w.ledger.record.Groups["g1"].Data.Partner
+		d, before := w.data[0], w.ledger.record.Groups["g1"].Data.Standby
 		d.bulk = w.now + time.Minute
 		w.runTo(w.now + w.between(8*time.Second, 9*time.Second))
-		if is := w.ledger.record.Groups["g1"].Data.Partner; is != before || w.now >= writer.kernel.held.until {
-			w.fail("story", "during a large write the standby is %q, and the hold is %+v", is, writer.kernel.held)
+		if is := w.ledger.record.Groups["g1"].Data.Standby; is != before || w.now >= primary.kernel.held.until {
+			w.fail("story", "during a large write the standby is %q, and the hold is %+v", is, primary.kernel.held)
 		}
-		befall(writer)
+		befall(primary)
 		d.hastyWrite()
 		w.runTo(w.now + 2100*time.Millisecond)
 		d.bulk = 0
-		w.dies(writer)
+		w.dies(primary)
 	}
 }
 

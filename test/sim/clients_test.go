@@ -12,24 +12,24 @@ import (
 
 // Data is the database behind a group: a server on each node, clients that write to them, and what those were told.
 type Data struct {
-	w            *World
-	group        string
-	servers      []*Server
-	parted       bool // the servers don't reach each other
-	partings     int
-	bulk         time.Duration // until this true instant the replicas receive one large write
-	slow         time.Duration // until this true instant their network is slow
-	quiet        time.Duration // until this true instant the usual clients write nothing
-	written      int
-	acknowledged []int
-	unpaired     int                       // how many of them did not wait, or came while the address was up without a partner
-	single       int                       // how many of them did not wait
-	longestWait  time.Duration             // of a commit
-	proving      string                    // the standby whose proof began last
-	proposed     string                    // the standby that a primary proposed last
-	heartbeats   map[int]dbstate.Heartbeat // the writes that are heartbeats
-	copies       int                       // how many were made
-	record       arbiter.Group             // as the ledger has it
+	w              *World
+	group          string
+	servers        []*Server
+	parted         bool // the servers don't reach each other
+	partings       int
+	bulk           time.Duration // until this true instant the replicas receive one large write
+	slow           time.Duration // until this true instant their network is slow
+	quiet          time.Duration // until this true instant the usual clients write nothing
+	written        int
+	acknowledged   []int
+	withoutStandby int                       // how many of them did not wait, or came while the address was up without a standby
+	single         int                       // how many of them did not wait
+	longestWait    time.Duration             // of a commit
+	proving        string                    // the standby whose proof began last
+	proposed       string                    // the standby that a primary proposed last
+	heartbeats     map[int]dbstate.Heartbeat // the writes that are heartbeats
+	copies         int                       // how many were made
+	record         arbiter.Group             // as the ledger has it
 	losses
 	succession
 	tended bool // an operator does what the status asks for
@@ -45,7 +45,7 @@ func newData(w *World, group string) *Data {
 	}
 	w.ledger.record.Version = arbiter.OldestVersion
 	if !w.plan.BeforeInit {
-		w.ledger.record.Groups = map[string]arbiter.Group{group: {Addresses: "10.0.1.1", Data: arbiter.Data{Writer: w.nodes[0].name, Serial: 1, Entrusted: "ann: it was filled"}}}
+		w.ledger.record.Groups = map[string]arbiter.Group{group: {Addresses: "10.0.1.1", Data: arbiter.Data{Primary: w.nodes[0].name, Serial: 1, LossAccepted: "ann: it was filled"}}}
 	}
 	d.record = w.ledger.record.Groups[group]
 	w.after(time.Second, d.watch)
@@ -127,15 +127,15 @@ func (d *Data) acknowledge(by *Server, id int) {
 	d.judgeLateAnswer(by, id)
 	d.acknowledged = append(d.acknowledged, id)
 	d.w.audit.Writes++
-	if !by.waits || d.record.Data.Partner == "" && by.n.answers(d.group) {
-		d.unpaired++
+	if !by.waits || d.record.Data.Standby == "" && by.n.answers(d.group) {
+		d.withoutStandby++
 	}
 	if !by.waits {
 		d.single++
 		by.judgeSingleCopy()
 	}
 	by.well = d.w.now
-	by.excuse(id, logOff, logOffUnseen, waitOff, stranger, timidStranger)
+	by.excuse(id, logOff, logOffUnseen, waitOff, addressConflict, timidOutsider)
 }
 
 // opened judges a server that accepts writes from now on: it has whatever any client was told is committed.
@@ -147,8 +147,8 @@ func (d *Data) opened(s *Server) {
 	d.w.audit.Excused += len(d.keepOnly(s))
 }
 
-// look is the other half of G7: at no instant do two servers accept writes. One that hangs may go on.
-func (d *Data) look() {
+// check is the other half of G7: at no instant do two servers accept writes. One that hangs may go on.
+func (d *Data) check() {
 	var open []string
 	deposed := 0 // of them, whose commits wait
 	for _, s := range d.servers {
@@ -172,15 +172,15 @@ func (d *Data) unwell(holder *Node, known arbiter.Data, excused excuser) string 
 	switch s := d.on(holder); {
 	case slices.ContainsFunc(d.servers, func(s *Server) bool { return len(s.blunders) > 0 }):
 		return fmt.Sprintf("a blunder on a server of %s is still in force", d.group)
-	case known.Partner == "":
+	case known.Standby == "":
 		return fmt.Sprintf("%s has no partner for the database of %s", holder.name, d.group)
 	case !s.works() || !s.writable:
 		return fmt.Sprintf("%s has %s up, and its database accepts no writes", holder.name, d.group)
 	case s.waits && len(s.commits) > 0 && len(s.replicas()) == 0:
 		return fmt.Sprintf("%d commits in %s wait for nobody", len(s.commits), d.group)
-	case known.Partner != "" && !s.says(known.Partner).MayTakeOver &&
-		!excused(exception.DeviceNotCheckedYet, s.says(known.Partner).Complete && d.w.pathsUnchecked()):
-		return fmt.Sprintf("%s doesn't say that %s may take over: %s", holder.name, known.Partner, s.says(known.Partner).Why)
+	case known.Standby != "" && !s.says(known.Standby).MayTakeOver &&
+		!excused(exception.DeviceNotCheckedYet, s.says(known.Standby).Complete && d.w.pathsUnchecked()):
+		return fmt.Sprintf("%s doesn't say that %s may take over: %s", holder.name, known.Standby, s.says(known.Standby).Why)
 	case d.w.plan.Unfenced:
 		return d.unwellUnfenced(holder)
 	}

@@ -29,18 +29,18 @@ func (f flaw) isFor(p contract.Promise) bool { return strings.HasPrefix(p.Name, 
 
 var flaws = []flaw{
 	{name: "a start is writable", promise: "a start", method: "Start",
-		after: func(s *Server) { s.writable = s.lives > 1 }},
+		after: func(s *Server) { s.writable = s.runIDs > 1 }},
 	{name: "a start changes the copy's id", promise: "a start", method: "Start",
 		after: func(s *Server) { s.copy = s.data.newCopy() }},
 	{name: "a primary's start takes waiting commits back", promise: "a primary that restarts", method: "Start",
 		before: func(s *Server) { s.disk = s.backup() }},
-	{name: "a start discards the relay log", promise: "Complete applies what", method: "Start",
+	{name: "a start discards the relay log", promise: "CatchUp applies what", method: "Start",
 		before: func(s *Server) { s.received = nil }},
-	{name: "a start acknowledges to the last source", promise: "Complete ends", method: "Start",
+	{name: "a start acknowledges to the last source", promise: "CatchUp ends", method: "Start",
 		before: func(s *Server) { s.n.w.plan.Reconnects = true }},
 	{name: "a second crash skips a commit", promise: "a former primary that crashes", method: "Start",
 		after: func(s *Server) {
-			if s.lives == 3 {
+			if s.runIDs == 3 {
 				s.skipped = slices.Clone(s.data.named("b").log[len(s.log):][:1])
 			}
 		}},
@@ -51,7 +51,7 @@ var flaws = []flaw{
 	{name: "Kill does nothing", promise: "Kill", method: "Kill", skips: true},
 	{name: "AwaitExit doesn't wait", promise: "Kill", method: "AwaitExit", skips: true},
 	{name: "AwaitExit succeeds without a server", promise: "Kill", method: "AwaitExit", hides: true},
-	{name: "Look waits for a frozen server", promise: "a frozen", method: "Look"},
+	{name: "Check waits for a frozen server", promise: "a frozen", method: "Check"},
 	{name: "Follow discards the relay log", promise: "Follow", method: "Follow",
 		before: func(s *Server) { s.source = nil }},
 	{name: "Follow always acknowledges", promise: "Follow", method: "Follow",
@@ -70,31 +70,31 @@ var flaws = []flaw{
 				s.log = slices.Clone(from.log[:len(s.log)])
 			}
 		}},
-	{name: "commits wait with a timeout", promise: "Pair makes", method: "Pair",
+	{name: "commits wait with a timeout", promise: "EnableSync makes", method: "EnableSync",
 		after: func(s *Server) { s.n.w.after(400*time.Millisecond, s.unwait) }},
-	{name: "Pair makes commits wait before the standby is near", promise: "Pair fails", method: "Pair",
+	{name: "EnableSync makes commits wait before the standby is near", promise: "EnableSync fails", method: "EnableSync",
 		before: func(s *Server) { s.waits = true }},
-	{name: "Pair lets every replica acknowledge", promise: "Pair lets", method: "Pair",
+	{name: "EnableSync lets every replica acknowledge", promise: "EnableSync lets", method: "EnableSync",
 		after: func(s *Server) { s.data.named("c").acknowledges = true }},
-	{name: "Unpair leaves commits waiting", promise: "Unpair", method: "Unpair",
+	{name: "DisableSync leaves commits waiting", promise: "DisableSync", method: "DisableSync",
 		before: func(s *Server) { s.commits = nil }},
-	{name: "Complete skips the relay log", promise: "Complete applies all", method: "Complete",
+	{name: "CatchUp skips the relay log", promise: "CatchUp applies all", method: "CatchUp",
 		before: func(s *Server) { s.received = nil }},
-	{name: "Complete goes on acknowledging", promise: "Complete ends", method: "Complete",
+	{name: "CatchUp goes on acknowledging", promise: "CatchUp ends", method: "CatchUp",
 		after: func(s *Server) {
 			if s.lastSource != nil {
 				s.follow(s.lastSource, true)
 			}
 		}},
-	{name: "Open doesn't wait", promise: "Open", method: "Open", after: (*Server).unwait},
+	{name: "Promote doesn't wait", promise: "Promote", method: "Promote", after: (*Server).unwait},
 	{name: "Drain does nothing", promise: "Drain refuses", method: "Drain", skips: true},
-	{name: "Close does nothing", promise: "Reopen", method: "Close", skips: true},
-	{name: "Close spares a frozen server", promise: "a frozen", method: "Close", skips: true},
-	{name: "Close releases waiting commits", promise: "Close acknowledges", method: "Close", before: (*Server).unwait},
-	{name: "every Close kills", promise: "a cancelled", method: "Close",
+	{name: "Demote does nothing", promise: "UndoDemote", method: "Demote", skips: true},
+	{name: "Demote spares a frozen server", promise: "a frozen", method: "Demote", skips: true},
+	{name: "Demote releases waiting commits", promise: "Demote acknowledges", method: "Demote", before: (*Server).unwait},
+	{name: "every Demote kills", promise: "a cancelled", method: "Demote",
 		after: func(s *Server) { s.die("is killed") }},
-	{name: "Reopen does nothing", promise: "Reopen", method: "Reopen", skips: true},
-	{name: "Reopen works after a restart", promise: "Kill", method: "Reopen",
+	{name: "UndoDemote does nothing", promise: "UndoDemote", method: "UndoDemote", skips: true},
+	{name: "UndoDemote works after a restart", promise: "Kill", method: "UndoDemote",
 		before: func(s *Server) { s.demoted = true }},
 	{name: "a heartbeat writes nothing", promise: "a heartbeat", method: "CommitHeartbeat",
 		after: func(s *Server) { clear(s.data.heartbeats) }},
@@ -155,9 +155,9 @@ func (f flawed) do(method string, right func() error) (err error) {
 	return err
 }
 
-func (f flawed) Look(ctx context.Context) dbstate.State {
-	s := f.statements.Look(ctx)
-	if f.m.flaw.method == "Look" && s.Process == dbstate.ProcessRuns {
+func (f flawed) Check(ctx context.Context) dbstate.State {
+	s := f.statements.Check(ctx)
+	if f.m.flaw.method == "Check" && s.Process == dbstate.ProcessRuns {
 		time.Sleep(time.Second)
 	}
 	return s
@@ -184,33 +184,33 @@ func (f flawed) Follow(ctx context.Context, primary dbstate.Peer, acknowledges b
 	return f.do("Follow", func() error { return f.statements.Follow(ctx, primary, acknowledges) })
 }
 
-func (f flawed) Pair(ctx context.Context, standby dbstate.Peer) error {
-	return f.do("Pair", func() error { return f.statements.Pair(ctx, standby) })
+func (f flawed) EnableSync(ctx context.Context, standby dbstate.Peer) error {
+	return f.do("EnableSync", func() error { return f.statements.EnableSync(ctx, standby) })
 }
 
-func (f flawed) Unpair(ctx context.Context) error {
-	return f.do("Unpair", func() error { return f.statements.Unpair(ctx) })
+func (f flawed) DisableSync(ctx context.Context) error {
+	return f.do("DisableSync", func() error { return f.statements.DisableSync(ctx) })
 }
 
-func (f flawed) Complete(ctx context.Context) (s dbstate.State, err error) {
-	err = f.do("Complete", func() (err error) { s, err = f.statements.Complete(ctx); return err })
+func (f flawed) CatchUp(ctx context.Context) (s dbstate.State, err error) {
+	err = f.do("CatchUp", func() (err error) { s, err = f.statements.CatchUp(ctx); return err })
 	return s, err
 }
 
-func (f flawed) Open(ctx context.Context, wait bool) error {
-	return f.do("Open", func() error { return f.statements.Open(ctx, wait) })
+func (f flawed) Promote(ctx context.Context, wait bool) error {
+	return f.do("Promote", func() error { return f.statements.Promote(ctx, wait) })
 }
 
 func (f flawed) Drain(ctx context.Context) error {
 	return f.do("Drain", func() error { return f.statements.Drain(ctx) })
 }
 
-func (f flawed) Close(ctx context.Context, patient bool) error {
-	return f.do("Close", func() error { return f.statements.Close(ctx, patient) })
+func (f flawed) Demote(ctx context.Context, patient bool) error {
+	return f.do("Demote", func() error { return f.statements.Demote(ctx, patient) })
 }
 
-func (f flawed) Reopen(ctx context.Context) error {
-	return f.do("Reopen", func() error { return f.statements.Reopen(ctx) })
+func (f flawed) UndoDemote(ctx context.Context) error {
+	return f.do("UndoDemote", func() error { return f.statements.UndoDemote(ctx) })
 }
 
 func (f flawed) CommitHeartbeat(ctx context.Context, h dbstate.Heartbeat) (at string, err error) {
@@ -222,16 +222,16 @@ func (f flawed) Replace(ctx context.Context, from io.Reader) error {
 	return f.do("Replace", func() error { return f.statements.Replace(ctx, from) })
 }
 
-func (f flawed) WatchPartner(ctx context.Context, standby dbstate.Peer) (database.PartnerWatch, error) {
-	watch, err := f.statements.WatchPartner(ctx, standby)
+func (f flawed) OpenStandbyWatch(ctx context.Context, standby dbstate.Peer) (database.StandbyWatch, error) {
+	watch, err := f.statements.OpenStandbyWatch(ctx, standby)
 	return flawedWatch{watch, f}, err
 }
 
 type flawedWatch struct {
-	database.PartnerWatch
+	database.StandbyWatch
 	f flawed
 }
 
 func (w flawedWatch) AwaitApplied(ctx context.Context) error {
-	return w.f.do("AwaitApplied", func() error { return w.PartnerWatch.AwaitApplied(ctx) })
+	return w.f.do("AwaitApplied", func() error { return w.StandbyWatch.AwaitApplied(ctx) })
 }

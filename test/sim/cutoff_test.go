@@ -26,13 +26,13 @@ func (s *Server) hasDivergedFrom(source *Server) bool {
 // judgeComparison is the invariant that no promotion leaves a diverged replica in good standing. It
 // takes a command that the ledger has agreed.
 func (d *Data) judgeComparison(c arbiter.Command) {
-	beat, reports := c.(arbiter.Beat)
-	pair, pairs := c.(arbiter.Pair)
+	renewal, reports := c.(arbiter.Renew)
+	pair, pairs := c.(arbiter.AddStandby)
 	if !reports && !pairs {
 		return
 	}
 	data := d.record.Data
-	s, primary := d.named(beat.Boot.Node+pair.Partner), d.named(data.Writer)
+	s, primary := d.named(renewal.Boot.Node+pair.Standby), d.named(data.Primary)
 	if s == nil || primary == nil || !primary.writable || s.comparedIn == data.Epoch || !s.hasDivergedFrom(primary) {
 		return
 	}
@@ -40,7 +40,7 @@ func (d *Data) judgeComparison(c arbiter.Command) {
 	switch side := proof.SideOf(s.n.name, served, data, true); {
 	case pairs:
 		d.w.fail("compared", "%s becomes the standby with errant writes", s.n.name)
-	case side.Receiving && side.Trusted && side.Source == data.Writer:
+	case side.Receiving && side.Trusted && side.Source == data.Primary:
 		d.w.fail("compared", "%s is shown as streaming with errant writes", s.n.name)
 	}
 }
@@ -67,7 +67,7 @@ func cutOffAcrossMoves(moveBack, meanwhile func(trio)) func(*World) {
 		meanwhile(t)
 		t.third.linkCut, t.third.refused = 0, false
 		t.runTo(t.now + t.between(time.Second, 4*time.Second))
-		if t.mend(n); t.isRebuilt(t.third, old) {
+		if t.fix(n); t.isRebuilt(t.third, old) {
 			t.retireStandby()
 			t.awaitsRoles(t.primary, t.third)
 		}
@@ -84,11 +84,11 @@ var (
 
 // reloadsReplicas shows that a new daemon disturbs no healthy replica.
 func (t trio) reloadsReplicas() {
-	record, standby, third := t.d.record.Data, t.former.life(), t.third.life()
+	record, standby, third := t.d.record.Data, t.former.runID(), t.third.runID()
 	t.former.n.reload()
 	t.third.n.reload()
 	t.runTo(t.now + 10*time.Second)
-	if t.d.record.Data.Serial != record.Serial || t.former.life() != standby || t.third.life() != third {
+	if t.d.record.Data.Serial != record.Serial || t.former.runID() != standby || t.third.runID() != third {
 		t.fail("compared", "a reload has changed the standby, or restarted a receiver")
 	}
 	if t.d.longestWait > plannedPause || t.primary.reported().Spare == "" {

@@ -19,7 +19,7 @@ func (a *Audit) witnessed(c arbiter.Witness, before arbiter.Record) {
 	a.declaredDead(c.Target, before)
 	a.believed(proof)
 	a.readTwice(proof)
-	if a.w.machine(c.Target).runs(c.Target) && !a.w.excused(exception.LyingDevice, a.lied[lifeOf(c.Target)]) {
+	if a.w.machine(c.Target).runs(c.Target) && !a.w.excused(exception.LyingDevice, a.lied[runIDOf(c.Target)]) {
 		a.w.fail("G2", "%v witnesses that %v is off, and it runs", c.Boot, c.Target)
 	}
 	a.evidence(string(arbiter.PowerOffVerified), func(_ string, b arbiter.Boot) bool { return b.Node == c.Target.Node })
@@ -30,7 +30,7 @@ func (a *Audit) witnessed(c arbiter.Witness, before arbiter.Record) {
 func (a *Audit) mayCycle(c arbiter.Cycle, before arbiter.Record) {
 	waits := false
 	for name, g := range before.Groups {
-		waits = waits || g.Holder.IsZero() && g.Suspect == c.Suspect && g.Data.Writer == c.Target.Node
+		waits = waits || g.Holder.IsZero() && g.Suspect == c.Suspect && g.Data.Primary == c.Target.Node
 		if g.Holder == c.Target {
 			a.w.fail("G3", "%v is to power-cycle %v, which holds %s", c.Boot, c.Target, name)
 		}
@@ -72,16 +72,16 @@ func (w *World) confirmFormerBoots() {
 func virtual(p *Plan) {
 	withDatabases(p)
 	p.Virtual, p.StaysOff, p.Groups = true, true, 1
-	p.Revive, p.Manual, p.Never, p.Strict = false, false, false, 0
+	p.PowerOnAfterFence, p.Manual, p.Never, p.Strict = false, false, false, 0
 }
 
-// lone lets a world without faults run until the writer has gone on alone.
-func (w *World) lone() (writer *Node, known bool) {
-	if writer, known = w.paired(); known {
+// lone lets a world without faults run until the primary has gone on alone.
+func (w *World) lone() (primary *Node, known bool) {
+	if primary, known = w.paired(); known {
 		w.data[0].part(8 * time.Second)
-		known = w.awaits("the writer goes on alone", func() bool { return w.ledger.record.Groups["g1"].Data.Partner == "" })
+		known = w.awaits("the writer goes on alone", func() bool { return w.ledger.record.Groups["g1"].Data.Standby == "" })
 	}
-	return writer, known
+	return primary, known
 }
 
 // awaits runs until something is so, which must not take long.
@@ -104,12 +104,12 @@ func (w *World) comesBack(shots int) {
 }
 
 // waitsForAHuman is that nobody writes, no power was cut, and every node names the command.
-func (w *World) waitsForAHuman(writer *Node) {
+func (w *World) waitsForAHuman(primary *Node) {
 	w.runTo(w.now + recovery)
 	if up := w.upOn("g1"); len(up) > 0 || w.audit.Shots > 0 {
 		w.fail("G3", "g1 is up on %v, and power was cut %d times", up, w.audit.Shots)
 	}
-	confirm := problem.Solevip("fence", "confirm", writer.name)
+	confirm := problem.Solevip("fence", "confirm", primary.name)
 	w.allReport(confirm, func(p api.Problem) bool { return p.Command == confirm }, w.nodes...)
 }
 
@@ -140,28 +140,28 @@ func (n *Node) reboot() {
 }
 
 func rebootsAlone(w *World) {
-	if writer, ok := w.lone(); ok {
-		writer.reboot()
+	if primary, ok := w.lone(); ok {
+		primary.reboot()
 		w.comesBack(1)
 	}
 }
 
 func offAlone(w *World) {
-	if writer, ok := w.lone(); ok {
-		writer.cutPower()
+	if primary, ok := w.lone(); ok {
+		primary.cutPower()
 		w.runTo(w.now + 15*time.Second)
-		if writer.powered {
-			w.fail("G3", "%s was found off, and is switched on", writer.name)
+		if primary.powered {
+			w.fail("G3", "%s was found off, and is switched on", primary.name)
 		}
-		writer.boot()
+		primary.boot()
 		w.comesBack(0)
 	}
 }
 
 // hangsAlone is a writer that is silent for a while, and has power: it is read, and never cut.
 func hangsAlone(w *World) {
-	if writer, ok := w.lone(); ok {
-		w.cut(writer, 0, 15*time.Second)
+	if primary, ok := w.lone(); ok {
+		w.cut(primary, 0, 15*time.Second)
 		w.comesBack(0)
 	}
 }
@@ -178,15 +178,15 @@ func allLosePower(w *World) {
 
 // cyclerRestarts ends the daemon that has cut the writer's power, or its machine.
 func cyclerRestarts(w *World) {
-	writer, ok := w.lone()
+	primary, ok := w.lone()
 	if !ok {
 		return
 	}
-	writer.reboot()
+	primary.reboot()
 	if !w.awaits("the writer is cut", func() bool { return w.audit.Shots > 0 }) {
 		return
 	}
-	cycler := w.machine(w.audit.intents[writer.name].by)
+	cycler := w.machine(w.audit.intents[primary.name].by)
 	w.runTo(w.now + w.upTo(6*time.Second))
 	if w.chance(50) {
 		cycler.reboot()
@@ -199,28 +199,28 @@ func cyclerRestarts(w *World) {
 
 // switchedOnEarly is a hypervisor that starts the writer right after it was read off twice.
 func switchedOnEarly(w *World) {
-	writer, ok := w.lone()
+	primary, ok := w.lone()
 	if !ok {
 		return
 	}
-	writer.reboot()
-	if w.awaits("the writer is off", func() bool { return !writer.powered }) {
-		w.after(3*verifyPause, writer.boot)
+	primary.reboot()
+	if w.awaits("the writer is off", func() bool { return !primary.powered }) {
+		w.after(3*verifyPause, primary.boot)
 		w.comesBack(1)
 	}
 }
 
 // obeysLate is a writer that falls silent at the command, and loses its power only after the time for the proof.
 func obeysLate(w *World) {
-	writer, ok := w.lone()
+	primary, ok := w.lone()
 	if !ok {
 		return
 	}
-	writer.bmc.mood = bmcLate
-	writer.reboot()
+	primary.bmc.mood = bmcLate
+	primary.reboot()
 	if w.awaits("the writer is cut", func() bool { return w.audit.Shots > 0 }) {
-		writer.kill("shuts down")
-		if w.awaits("the writer is off", func() bool { return !writer.powered }) && w.awaits("it is on again", func() bool { return writer.powered }) {
+		primary.kill("shuts down")
+		if w.awaits("the writer is off", func() bool { return !primary.powered }) && w.awaits("it is on again", func() bool { return primary.powered }) {
 			w.comesBack(1)
 		}
 	}
@@ -228,33 +228,33 @@ func obeysLate(w *World) {
 
 // refusesOn is a device that takes no command after the cut.
 func refusesOn(w *World) {
-	writer, ok := w.lone()
+	primary, ok := w.lone()
 	if !ok {
 		return
 	}
-	writer.reboot()
-	if w.awaits("the writer is off", func() bool { return !writer.powered }) {
-		writer.bmc.mood = bmcRefuses
+	primary.reboot()
+	if w.awaits("the writer is off", func() bool { return !primary.powered }) {
+		primary.bmc.mood = bmcRefuses
 		w.runTo(w.now + recovery)
-		leftOff := func(p api.Problem) bool { return p.Code == problem.NodeLeftOff && p.Node == writer.name }
-		w.allReport("the node that is left off", leftOff, w.anyone(writer).n)
-		writer.bmc.heal()
+		leftOff := func(p api.Problem) bool { return p.Code == problem.NodeLeftOff && p.Node == primary.name }
+		w.allReport("the node that is left off", leftOff, w.anyone(primary).n)
+		primary.bmc.heal()
 		w.comesBack(1)
 	}
 }
 
 // fencedAfterBoot is a writer that has registered its new boot when its partner takes the group.
 func fencedAfterBoot(w *World) {
-	writer, ok := w.paired()
+	primary, ok := w.paired()
 	if !ok {
 		return
 	}
 	for _, n := range w.nodes {
-		w.check(n, "g1", n == writer)
+		w.check(n, "g1", n == primary)
 	}
 	w.runTo(w.now + 100*time.Millisecond)
-	writer.reboot()
-	if w.awaits("the writer is back", func() bool { return w.ledger.record.Current(writer.bootID()) }) {
+	primary.reboot()
+	if w.awaits("the writer is back", func() bool { return w.ledger.record.Current(primary.bootID()) }) {
 		for _, n := range w.nodes {
 			w.check(n, "g1", true)
 		}
@@ -265,32 +265,32 @@ func fencedAfterBoot(w *World) {
 // backOutOfReach is what the others see when a hypervisor starts the writer anew, and its old host
 // is cut off together with the power device.
 func backOutOfReach(w *World) {
-	if writer, ok := w.lone(); ok {
-		writer.bmc.mood = bmcGone
-		writer.reboot()
-		w.waitsForAHuman(writer)
-		writer.bmc.heal()
+	if primary, ok := w.lone(); ok {
+		primary.bmc.mood = bmcGone
+		primary.reboot()
+		w.waitsForAHuman(primary)
+		primary.bmc.heal()
 		w.comesBack(1)
 	}
 }
 
 func backInMaintenance(w *World) {
-	if writer, ok := w.lone(); ok {
-		p := writer.process
+	if primary, ok := w.lone(); ok {
+		p := primary.process
 		p.request(func(ctx context.Context) error {
 			_, err := p.Maintenance(ctx, api.MaintenanceRequest{On: true, ForMS: (recovery + 10*time.Second).Milliseconds(), Operator: "ann", Reason: "patches"})
 			return err
 		})
 		w.runTo(w.now + time.Second)
-		writer.reboot()
-		w.waitsForAHuman(writer)
+		primary.reboot()
+		w.waitsForAHuman(primary)
 		w.comesBack(1)
 	}
 }
 
 // backAndHolds is a writer that is the only one fit for another group, which it takes when it is back.
 func backAndHolds(w *World) {
-	writer, ok := w.paired()
+	primary, ok := w.paired()
 	if !ok {
 		return
 	}
@@ -300,13 +300,13 @@ func backAndHolds(w *World) {
 	w.data[0].part(8 * time.Second)
 	if w.awaits("the writer is alone, and g2 is free", func() bool {
 		groups := w.ledger.record.Groups
-		return groups["g1"].Data.Partner == "" && groups["g2"].Idle()
+		return groups["g1"].Data.Standby == "" && groups["g2"].Idle()
 	}) {
-		writer.bmc.mood = bmcGone // so no cycle comes first
-		writer.reboot()
-		w.check(writer, "g2", true)
-		w.awaits("the writer holds g2", func() bool { return writer.answers("g2") })
-		writer.bmc.heal()
-		w.waitsForAHuman(writer)
+		primary.bmc.mood = bmcGone // so no cycle comes first
+		primary.reboot()
+		w.check(primary, "g2", true)
+		w.awaits("the writer holds g2", func() bool { return primary.answers("g2") })
+		primary.bmc.heal()
+		w.waitsForAHuman(primary)
 	}
 }

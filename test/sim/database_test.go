@@ -62,9 +62,9 @@ func (d *statements) when(do func() error, done func(error)) {
 	case !s.up || !s.n.running:
 		done(errDown)
 	case w.now < s.hangs:
-		lives := s.lives
+		runIDs := s.runIDs
 		w.after(s.hangs-w.now, func() {
-			if s.lives == lives { // a session of a former server is gone
+			if s.runIDs == runIDs { // a session of a former server is gone
 				d.when(do, done)
 			}
 		})
@@ -76,13 +76,13 @@ func (d *statements) when(do func() error, done func(error)) {
 // until tries something again and again, while the server lives that it began with.
 func (d *statements) until(ctx context.Context, what string, do func() (bool, error)) error {
 	return d.call(ctx, what, func(done func(error)) {
-		lives := d.s.lives
+		runIDs := d.s.runIDs
 		var try func()
 		try = func() {
 			if ctx.Err() != nil {
 				return
 			}
-			if d.s.lives != lives || !d.s.up {
+			if d.s.runIDs != runIDs || !d.s.up {
 				done(errDown)
 				return
 			}
@@ -122,13 +122,13 @@ func (*statements) FeedsRewind(context.Context) (bool, error)    { return false,
 func (*statements) CheckReplace(context.Context) (string, error) { return "", nil }
 func (*statements) KillCommand() string                          { return "" }
 
-func (d *statements) Look(ctx context.Context) dbstate.State {
+func (d *statements) Check(ctx context.Context) dbstate.State {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	s := d.s
 	var answered, unanswered dbstate.State
 	err := d.call(ctx, "look", func(done func(error)) {
-		if unanswered = s.unanswered(); !s.up || !s.has(lateLooks) {
+		if unanswered = s.unanswered(); !s.up || !s.has(lateChecks) {
 			d.when(func() error {
 				s.checks++
 				answered = s.state()
@@ -147,7 +147,7 @@ func (d *statements) Look(ctx context.Context) dbstate.State {
 
 func (s *Server) state() dbstate.State {
 	out := dbstate.State{
-		Up: true, Writable: s.writable, Life: s.life(), Copy: s.copy, Recovery: s.recovery, Position: fmt.Sprint(len(s.log)), Waits: s.waits, Waiting: len(s.commits), Acknowledges: s.acknowledges,
+		Up: true, Writable: s.writable, RunID: s.runID(), Copy: s.copy, Recovery: s.recovery, Position: fmt.Sprint(len(s.log)), Waits: s.waits, Waiting: len(s.commits), Acknowledges: s.acknowledges,
 	}
 	if s.source != nil {
 		out.Source = netip.AddrPortFrom(s.source.n.address, port)
@@ -159,7 +159,7 @@ func (s *Server) state() dbstate.State {
 		}
 	}
 	out.FullDisk, out.Commits = s.fullDisk(), fmt.Sprint(s.ended)
-	out.Replay.Pending, out.Started = len(s.received) > 0, fmt.Sprint(s.lives)
+	out.Replay.Pending, out.Started = len(s.received) > 0, fmt.Sprint(s.runIDs)
 	if s.queried {
 		out.Unsure, out.Replay.Blocked = "a query blocks replay", "a query blocks replay"
 	}
@@ -203,14 +203,14 @@ func (s *Server) whenAwake(ctx context.Context, goOn func()) {
 	}
 }
 
-// Pair ends with a write of its own, behind whatever was written before: when the partner has that, it has everything.
-func (d *statements) Pair(ctx context.Context, partner dbstate.Peer) error {
-	s, marker, r := d.s, 0, d.s.data.named(partner.Node)
-	err := d.until(ctx, "pair with "+partner.Node, func() (bool, error) {
+// EnableSync ends with a write of its own, behind whatever was written before: when the standby has that, it has everything.
+func (d *statements) EnableSync(ctx context.Context, standby dbstate.Peer) error {
+	s, marker, r := d.s, 0, d.s.data.named(standby.Node)
+	err := d.until(ctx, "pair with "+standby.Node, func() (bool, error) {
 		if s.logsNothing() {
 			return false, database.ErrNotLogged
 		}
-		if s.suffersFrom(stranger) || s.diskFails() {
+		if s.suffersFrom(addressConflict) || s.diskFails() {
 			return false, errNoMarker
 		}
 		if marker == 0 {
@@ -220,7 +220,7 @@ func (d *statements) Pair(ctx context.Context, partner dbstate.Peer) error {
 			if s.evict(); s.onPair != nil {
 				s.onPair()
 			}
-			d.shutOutRivals(partner)
+			d.shutOutRivals(standby)
 			s.waits = true
 			s.data.written++
 			s.log = append(s.log, s.data.written)
@@ -246,17 +246,17 @@ func (d *statements) mayWaitFor(standby *Server) bool {
 	return near && !slices.ContainsFunc(s.replicas(), competes)
 }
 
-func (d *statements) Unpair(ctx context.Context) error {
+func (d *statements) DisableSync(ctx context.Context) error {
 	return d.now(ctx, "unpair", func() error {
 		d.s.note("waits for nobody any more, %d commits end", len(d.s.commits))
-		d.s.n.w.audit.unpairs(d.s)
-		d.s.judgeUnpair(d.p)
+		d.s.n.w.audit.disablesSync(d.s)
+		d.s.judgeDisableSync(d.p)
 		d.s.unwait()
 		return nil
 	})
 }
 
-func (d *statements) Complete(ctx context.Context) (state dbstate.State, err error) {
+func (d *statements) CatchUp(ctx context.Context) (state dbstate.State, err error) {
 	s := d.s
 	if err := d.demoteFirst(ctx); err != nil {
 		return state, err
@@ -282,7 +282,7 @@ func (d *statements) Complete(ctx context.Context) (state dbstate.State, err err
 	return state, nil
 }
 
-// demoteFirst is how Complete and Follow begin on a writable server.
+// demoteFirst is how CatchUp and Follow begin on a writable server.
 func (d *statements) demoteFirst(ctx context.Context) error {
 	writable := false
 	err := d.p.wait(ctx, "database", d.s.data.group+" read role", func(answer func()) {
@@ -292,13 +292,13 @@ func (d *statements) demoteFirst(ctx context.Context) error {
 	if err != nil || !writable {
 		return err
 	}
-	return d.Close(ctx, false)
+	return d.Demote(ctx, false)
 }
 
-func (d *statements) Open(ctx context.Context, wait bool) error {
+func (d *statements) Promote(ctx context.Context, wait bool) error {
 	return d.now(ctx, "open", func() error {
 		s := d.s
-		if g := s.data.record; !s.writable && (g.Data.Writer != s.n.name || g.Data.Epoch != g.Epoch) {
+		if g := s.data.record; !s.writable && (g.Data.Primary != s.n.name || g.Data.Epoch != g.Epoch) {
 			s.n.w.fail("G7", "%s opens its server, and the ledger has not agreed to that", s.n.name)
 		}
 		if s.has(openFails) {
@@ -319,7 +319,7 @@ func (d *statements) Open(ctx context.Context, wait bool) error {
 	})
 }
 
-func (d *statements) Close(ctx context.Context, patient bool) error {
+func (d *statements) Demote(ctx context.Context, patient bool) error {
 	polite, cancel := context.WithTimeout(ctx, d.s.n.w.plan.closeWithin())
 	defer cancel()
 	s := d.s
@@ -348,7 +348,7 @@ func (d *statements) readOnly(ctx context.Context, what string) error {
 	})
 }
 
-func (d *statements) Reopen(ctx context.Context) error {
+func (d *statements) UndoDemote(ctx context.Context) error {
 	return d.now(ctx, "reopen", func() error {
 		if !d.s.writable && !d.s.demoted {
 			return errEnded
@@ -363,10 +363,10 @@ func (d *statements) Reopen(ctx context.Context) error {
 // Kill may take effect after its caller gave up. Then it spares a server that was started since: a
 // signal goes to one process.
 func (d *statements) Kill(ctx context.Context) error {
-	var lives int
-	d.p.tell("finds the process", func() { lives = d.s.lives })
+	var runIDs int
+	d.p.tell("finds the process", func() { runIDs = d.s.runIDs })
 	return d.call(ctx, "kill", func(done func(error)) {
-		if ctx.Err() != nil && d.s.lives != lives {
+		if ctx.Err() != nil && d.s.runIDs != runIDs {
 			return
 		}
 		d.s.n.w.audit.spares(d.s)
@@ -377,13 +377,13 @@ func (d *statements) Kill(ctx context.Context) error {
 }
 
 // Follow needs no login to stop acknowledging. It waits a while for a primary that has shut it out.
-func (d *statements) Follow(ctx context.Context, writer dbstate.Peer, partner bool) error {
-	s, source, tries := d.s, d.s.data.named(writer.Node), 0
+func (d *statements) Follow(ctx context.Context, primary dbstate.Peer, standby bool) error {
+	s, source, tries := d.s, d.s.data.named(primary.Node), 0
 	if err := d.demoteFirst(ctx); err != nil {
 		return err
 	}
 	try := func() error {
-		if s.acknowledges && !partner && !s.reaches(source) {
+		if s.acknowledges && !standby && !s.reaches(source) {
 			s.acknowledges = false
 		}
 		switch {
@@ -395,15 +395,15 @@ func (d *statements) Follow(ctx context.Context, writer dbstate.Peer, partner bo
 		if s.compareWith(source); s.lacksLogOf(source) {
 			return errLogMissing
 		}
-		if extra := s.follow(source, partner); extra != nil {
+		if extra := s.follow(source, standby); extra != nil {
 			fork := common(extra, source.log)
 			rows := private.New(fmt.Sprint(extra[fork:min(fork+20, len(extra))]))
-			return &database.Extra{Positions: fmt.Sprint(fork), Detail: "writes", Rows: rows}
+			return &database.Errant{Positions: fmt.Sprint(fork), Detail: "writes", Rows: rows}
 		}
 		return nil
 	}
 	for ; ; tries++ {
-		if err := d.now(ctx, "follow "+writer.Node, try); !errors.Is(err, errShutOut) || tries == 50 {
+		if err := d.now(ctx, "follow "+primary.Node, try); !errors.Is(err, errShutOut) || tries == 50 {
 			return err
 		}
 		select {

@@ -51,7 +51,7 @@ func (s *Server) judgeRebuild() {
 	listed := data.CopyOf(name)
 	switch {
 	case s.operated != nil:
-	case data.Partner == name:
+	case data.Standby == name:
 		w.fail("kept", "%s is the standby, and is rebuilt automatically", name)
 	case listed != "" && listed != arbiter.AnyCopy && listed != s.copy:
 		w.fail("kept", "the data of %s were restored, and are rebuilt automatically", name)
@@ -202,6 +202,6 @@ var rebuildMistakes = []mistake{
 	replacementMistake("a missing log needs no key", ofTrio(trio.missesLog), rebuildFile,
 		"case m.whyNeedsRebuild() == logMissing", "case !planted && m.whyNeedsRebuild() == logMissing"),
 	{name: "the ledger forgets a promotion", in: cannotRewind, play: ofTrio(trio.missesFailover), edits: []edit{
-		{"arbiter/data_open.go", "if r.AtLeast(withPromotions)", "if !planted && r.AtLeast(withPromotions)"},
+		{"arbiter/data_roles.go", "if r.AtLeast(withPromotions)", "if !planted && r.AtLeast(withPromotions)"},
 	}},
 }

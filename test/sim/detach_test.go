@@ -34,13 +34,13 @@ func (s *Server) operable() bool {
 
 // detach is solevip db detach: the ledger first, then the server becomes an ordinary one.
 func (s *Server) detach() {
-	writer := s.n.replica.Groups[s.data.group].Data.Writer
-	if !s.operable() || !s.works() || writer == "" || s.writable && writer != s.n.name {
+	primary := s.n.replica.Groups[s.data.group].Data.Primary
+	if !s.operable() || !s.works() || primary == "" || s.writable && primary != s.n.name {
 		return
 	}
 	s.note("solevip db detach")
-	s.operate(api.DetachRequest{Writer: writer}, func() {
-		s.ordinary, s.startsOpen, s.acknowledges = true, writer == s.n.name, false
+	s.operate(api.DetachRequest{Primary: primary}, func() {
+		s.ordinary, s.startsOpen, s.acknowledges = true, primary == s.n.name, false
 		s.note("is an ordinary one, writable: %v", s.startsOpen)
 		if s.up && s.startsOpen {
 			s.openAlone()
@@ -61,7 +61,7 @@ func (s *Server) attach() {
 	data := s.n.replica.Groups[s.data.group].Data
 	due := data.IsOrdinary(s.n.name)
 	if data.IsDetached() {
-		due = data.Writer == s.n.name
+		due = data.Primary == s.n.name
 	}
 	if !due || !s.operable() {
 		return
@@ -86,9 +86,9 @@ func (a *Audit) detached(c arbiter.Command, after arbiter.Record) {
 	for _, d := range a.w.data {
 		g := after.Groups[d.group]
 		for _, s := range d.servers {
-			rival := !g.Holder.IsZero() && g.Holder.Node != s.n.name || g.Data.Writer != s.n.name || g.Data.Partner != ""
+			rival := !g.Holder.IsZero() && g.Holder.Node != s.n.name || g.Data.Primary != s.n.name || g.Data.Standby != ""
 			switch {
-			case s.ordinary && (!g.Data.IsOrdinary(s.n.name) || g.Data.Partner == s.n.name):
+			case s.ordinary && (!g.Data.IsOrdinary(s.n.name) || g.Data.Standby == s.n.name):
 				a.w.fail("detach", "the server of %s is an ordinary one; after %v the ledger has %+v", s.n.name, c, g.Data)
 			case s.startsOpen && (rival || !g.Data.IsDetached()):
 				a.w.fail("detach", "the server of %s starts writable; after %v the ledger has %+v", s.n.name, c, g)
@@ -107,7 +107,7 @@ func (a *Audit) leftAlone(s *Server, does string) {
 func rejoins(p *Plan) { p.Manual = false }
 
 // detachAll lets a world without faults run until every server is an ordinary one.
-func (w *World) detachAll(writer *Node) bool {
+func (w *World) detachAll(primary *Node) bool {
 	for _, s := range w.data[0].servers {
 		for end := w.now + recovery; w.Found == "" && !s.ordinary; w.runTo(w.now + 500*time.Millisecond) {
 			if s.detach(); w.now > end {
@@ -115,7 +115,7 @@ func (w *World) detachAll(writer *Node) bool {
 			}
 		}
 	}
-	return w.Found == "" && w.awaits("the writer is writable", func() bool { return w.data[0].on(writer).writable })
+	return w.Found == "" && w.awaits("the writer is writable", func() bool { return w.data[0].on(primary).writable })
 }
 
 // attachesAgain is that all is well after db init on every node.
@@ -125,28 +125,28 @@ func (w *World) attachesAgain() {
 	w.audit.recovered()
 }
 
-// detachedWriterDies is a detached database whose writer is gone for a while: nobody stands in.
-func detachedWriterDies(w *World) {
-	if writer, ok := w.paired(); ok && w.detachAll(writer) {
-		writer.halt("machine crashes")
+// detachedPrimaryDies is a detached database whose primary is gone for a while: nobody stands in.
+func detachedPrimaryDies(w *World) {
+	if primary, ok := w.paired(); ok && w.detachAll(primary) {
+		primary.halt("machine crashes")
 		w.runTo(w.now + 15*time.Second)
-		writer.boot()
-		w.awaits("the writer has g1 up again", func() bool { return writer.answers("g1") })
+		primary.boot()
+		w.awaits("the writer has g1 up again", func() bool { return primary.answers("g1") })
 		w.attachesAgain()
 	}
 }
 
 // detachedTwice is an operator who changes her mind twice, while copies of her commands are under way.
 func detachedTwice(w *World) {
-	writer, ok := w.paired()
-	if !ok || !w.detachAll(writer) {
+	primary, ok := w.paired()
+	if !ok || !w.detachAll(primary) {
 		return
 	}
 	w.calm = false // from now on commands are copied
 	w.data[0].attachAll()
 	w.runTo(w.now + 2*time.Second)
 	w.calm = true
-	if w.detachAll(writer) {
+	if w.detachAll(primary) {
 		w.runTo(w.now + copiesLast)
 		w.attachesAgain()
 	}

@@ -181,11 +181,11 @@ func common(a, b []int) (n int) {
 }
 
 // IsTail and Renew serve a server that can't rewind.
-func (d *statements) IsTail(extra database.Extra, fork string) bool {
+func (d *statements) IsTail(extra database.Errant, fork string) bool {
 	return !d.s.n.w.plan.Rewinds && extra.Positions == fork
 }
 
-func (d *statements) Renew(ctx context.Context, from io.Reader, _ database.Extra, fork string) error {
+func (d *statements) Renew(ctx context.Context, from io.Reader, _ database.Errant, fork string) error {
 	at, err := strconv.Atoi(fork)
 	if err != nil {
 		return err
@@ -193,7 +193,7 @@ func (d *statements) Renew(ctx context.Context, from io.Reader, _ database.Extra
 	s := d.s
 	d.p.tell("renews", func() {
 		// A receiver that connected by itself has added writes of the present primary to the tail.
-		copied := s.data.rows(s.data.named(s.data.record.Data.Writer).disk)
+		copied := s.data.rows(s.data.named(s.data.record.Data.Primary).disk)
 		tail := slices.Clone(s.log[min(at, len(s.log)):])
 		s.data.cuts(s, slices.DeleteFunc(tail, func(id int) bool { return copied[id] }))
 	})

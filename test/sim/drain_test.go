@@ -45,7 +45,7 @@ func TestDrainStories(t *testing.T) { playAll(t, drainStories, storySeeds(1)) }
 
 var drainMistakes = []mistake{
 	{name: "two nodes get the drain lock", in: drainedAddress, play: allDrain, edits: []edit{
-		{"arbiter/standby.go", `case c.State.Locked() && holder != ""`, `case !planted && c.State.Locked() && holder != ""`},
+		{"arbiter/outofservice.go", `case c.State.Locked() && holder != ""`, `case !planted && c.State.Locked() && holder != ""`},
 	}},
 	{name: "the primary doesn't yield to other drains", in: drainedPair, play: allDrain, edits: []edit{
 		{"daemon/internal/operator/drain.go", `a.Why == "" && !repeats {`, `a.Why == "" && !repeats && !planted {`},
@@ -54,7 +54,7 @@ var drainMistakes = []mistake{
 		{"daemon/internal/operator/drain.go", `case fault.What == "":`, `case fault.What == "" || planted:`},
 	}},
 	{name: "a drain counts on a node that has just died", in: drainedPair, play: drainAfterDeath, edits: []edit{
-		{"daemon/internal/operator/drain_handover.go", "if n.BeatAgeMS >=", "if !planted && n.BeatAgeMS >="},
+		{"daemon/internal/operator/drain_handover.go", "if n.RenewalAgeMS >=", "if !planted && n.RenewalAgeMS >="},
 	}},
 	{name: "a drained node takes an address first", in: drainedAddress, play: drainedComesLast, edits: []edit{
 		{"arbiter/claim/facts.go", "{ return f.rec.Nodes[member].Drain", "{ return !planted && f.rec.Nodes[member].Drain"},
@@ -140,7 +140,7 @@ func reboots(c *drainClient) { c.rebootsIn(20 * time.Second) }
 func (c *drainClient) rebootsIn(away time.Duration) {
 	w := c.n.w
 	for _, d := range w.data {
-		if w.plan.Members > 2 && d.record.Data.Partner == c.n.name {
+		if w.plan.Members > 2 && d.record.Data.Standby == c.n.name {
 			w.fail("drain", "%s reboots as the synchronous standby", c.n.name)
 		}
 	}
@@ -344,7 +344,7 @@ func updateBreaksServer(w *World) {
 	w.awaitsDrains(clients...)
 }
 
-func (w *World) standbyNode() *Node { return w.data[0].named(w.data[0].record.Data.Partner).n }
+func (w *World) standbyNode() *Node { return w.data[0].named(w.data[0].record.Data.Standby).n }
 
 func commandFails(w *World) {
 	primary := w.settled()

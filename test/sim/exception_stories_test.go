@@ -60,7 +60,7 @@ func rebootAndSwapGroups(w *World) {
 // stopsLastStandby loses the command that begins a replacement, so the standby keeps its role.
 func (t trio) stopsLastStandby() {
 	t.ledger.delays = func(c arbiter.Command, _ func()) bool {
-		_, drops := c.(arbiter.Alone)
+		_, drops := c.(arbiter.DropStandby)
 		return drops && t.former.stoppedAt == 0
 	}
 	t.retireStandby()
@@ -147,7 +147,7 @@ func renewalsOutliveHolder(w *World) {
 	}
 	var arrive func()
 	w.ledger.delays = func(c arbiter.Command, deliver func()) bool {
-		if beat, is := c.(arbiter.Beat); is && beat.Boot.Node == holder.name {
+		if renewal, is := c.(arbiter.Renew); is && renewal.Boot.Node == holder.name {
 			arrive = deliver
 		}
 		return false

@@ -131,17 +131,17 @@ func (a *Audit) offPreferred(group string) string {
 
 // memberHealth is what a daemon was told of a group's check without a weight.
 type memberHealth struct {
-	unfit bool
-	since time.Duration // the last result that ended a fault
+	ineligible bool
+	since      time.Duration // the last result that ended a fault
 }
 
 // noteHealth records the result of that check as the daemon gets it.
 func (p *Process) noteHealth(group string, good bool) {
 	h := p.health[group]
-	if good && h.unfit {
+	if good && h.ineligible {
 		h.since = p.n.w.now
 	}
-	h.unfit = !good
+	h.ineligible = !good
 	p.health[group] = h
 }
 
@@ -157,9 +157,9 @@ func (a *Audit) requestsFailback(p *Process, c arbiter.Command) {
 	switch {
 	case m.To != p.n.name:
 		w.fail("failback", "%s requests a failback to %s", p.n.name, m.To)
-	case !h.unfit && healthy >= w.plan.PreemptDelay*99/100:
+	case !h.ineligible && healthy >= w.plan.PreemptDelay*99/100:
 	case w.excused(exception.JustThawed, w.now-p.thawed < time.Second):
-	case h.unfit:
+	case h.ineligible:
 		w.fail("failback", "%s asks for %s while its check fails", m.To, m.Group)
 	default:
 		w.fail("failback", "%s asks for %s after only %v in good health", m.To, m.Group, healthy)

@@ -13,32 +13,32 @@ import (
 // holder's file, and asks neither a daemon nor the ledger who the heirs are.
 
 const (
-	heldInOutage      situation = "held while the ledger is down"
-	heldCutOff        situation = "held while others reach the ledger"
-	heldByThree       situation = "held by three heirs' promises"
-	heldWithWatchdog  situation = "held with an armed watchdog"
-	heldWithDatabase  situation = "held with an open database"
-	heldBesideNonHeir situation = "held while a member runs that is no heir"
-	heldUntilBeat     situation = "a hold ends with an agreed beat"
-	takenAfterHold    situation = "a hold ends with a take"
-	heirRestarted     situation = "an heir's daemon starts while its promise runs"
-	holderRestarted   situation = "a holder's daemon starts while promises run"
-	heirFrozen        situation = "a request reaches a frozen heir"
-	promiseRefused    situation = "a promise is refused"
-	promiseTooLate    situation = "a promise arrives after the lease"
-	laterThanALease   situation = "a message is late by more than a lease"
-	memberRemoved     situation = "a member is removed"
-	keyTurnedOff      situation = "a file turns failsafe off"
+	heldInOutage           situation = "held while the ledger is down"
+	heldCutOff             situation = "held while others reach the ledger"
+	heldByThree            situation = "held by three heirs' promises"
+	heldWithWatchdog       situation = "held with an armed watchdog"
+	heldWithDatabase       situation = "held with an open database"
+	heldBesideNonSuccessor situation = "held while a member runs that is no heir"
+	heldUntilRenewal       situation = "a hold ends with an agreed beat"
+	takenAfterHold         situation = "a hold ends with a take"
+	successorRestarted     situation = "an heir's daemon starts while its promise runs"
+	holderRestarted        situation = "a holder's daemon starts while promises run"
+	successorFrozen        situation = "a request reaches a frozen heir"
+	promiseRefused         situation = "a promise is refused"
+	promiseTooLate         situation = "a promise arrives after the lease"
+	laterThanALease        situation = "a message is late by more than a lease"
+	memberRemoved          situation = "a member is removed"
+	keyTurnedOff           situation = "a file turns failsafe off"
 )
 
 var failsafeSituations = []situation{
-	heldInOutage, heldCutOff, heldByThree, heldWithWatchdog, heldWithDatabase, heldBesideNonHeir, heldUntilBeat, takenAfterHold,
-	heirRestarted, holderRestarted, heirFrozen, promiseRefused, promiseTooLate, laterThanALease, memberRemoved, keyTurnedOff,
+	heldInOutage, heldCutOff, heldByThree, heldWithWatchdog, heldWithDatabase, heldBesideNonSuccessor, heldUntilRenewal, takenAfterHold,
+	successorRestarted, holderRestarted, successorFrozen, promiseRefused, promiseTooLate, laterThanALease, memberRemoved, keyTurnedOff,
 }
 
 // tenancy is what a boot's lease rests on. Each instant is the end of a lease, by that boot's clock.
 type tenancy struct {
-	byBeats    time.Duration           // by the renewals whose answers have reached it
+	byRenewals time.Duration           // by the renewals whose answers have reached it
 	byPromises time.Duration           // by the complete sets of promises that reached it in time
 	used       time.Duration           // by its newest permit that needed promises
 	given      map[*Node]time.Duration // by each heir's newest promise
@@ -46,7 +46,7 @@ type tenancy struct {
 	dirty      map[string]bool         // the groups that it gave up without a stop, and has not taken since
 }
 
-func (t *tenancy) end() time.Duration { return max(t.byBeats, t.byPromises) }
+func (t *tenancy) end() time.Duration { return max(t.byRenewals, t.byPromises) }
 
 func (a *Audit) tenancy(b arbiter.Boot) *tenancy {
 	if a.tenancies[b] == nil {
@@ -58,20 +58,20 @@ func (a *Audit) tenancy(b arbiter.Boot) *tenancy {
 // onPromises reports whether a node has a group up that it would have lost without promises.
 func (a *Audit) onPromises(n *Node) bool {
 	t := a.tenancy(n.bootID())
-	return t.byBeats < n.read() && n.read() < t.used && slices.ContainsFunc(a.w.groups, n.answers)
+	return t.byRenewals < n.read() && n.read() < t.used && slices.ContainsFunc(a.w.groups, n.answers)
 }
 
 // promised notes a promise when it is given. One that comes after the lease's end binds nobody: the
-// heir's take may be under way by then.
-func (a *Audit) promised(heir *Node, to *Process, sent time.Duration) {
+// successor's take may be under way by then.
+func (a *Audit) promised(successor *Node, to *Process, sent time.Duration) {
 	if t := a.tenancy(to.boot); !to.dead.Load() && to.n.read() < t.end() {
-		t.given[heir] = max(t.given[heir], sent+to.file.ttl)
+		t.given[successor] = max(t.given[successor], sent+to.file.ttl)
 	}
 }
 
-func (a *Audit) promiseArrived(heir *Node, at *Process, sent time.Duration) {
+func (a *Audit) promiseArrived(successor *Node, at *Process, sent time.Duration) {
 	t := a.tenancy(at.boot)
-	t.arrived[heir] = max(t.arrived[heir], sent+at.file.ttl)
+	t.arrived[successor] = max(t.arrived[successor], sent+at.file.ttl)
 	if at.n.read() >= t.end() {
 		a.met[promiseTooLate]++
 	}
@@ -81,10 +81,10 @@ func (a *Audit) promiseArrived(heir *Node, at *Process, sent time.Duration) {
 // renewed notes a renewal whose answer has reached the daemon.
 func (a *Audit) renewed(p *Process, sent time.Duration) {
 	if a.onPromises(p.n) {
-		a.met[heldUntilBeat]++
+		a.met[heldUntilRenewal]++
 	}
 	t := a.tenancy(p.boot)
-	t.byBeats = max(t.byBeats, sent+p.file.ttl)
+	t.byRenewals = max(t.byRenewals, sent+p.file.ttl)
 	a.extend(p)
 }
 
@@ -96,9 +96,9 @@ func (a *Audit) extend(p *Process) {
 		return
 	}
 	var ends []time.Duration
-	for _, heir := range p.listed() {
-		if heir.name != p.n.name && !p.needsNoPromiseOf(heir) {
-			ends = append(ends, t.arrived[heir])
+	for _, successor := range p.listed() {
+		if successor.name != p.n.name && !p.needsNoPromiseOf(successor) {
+			ends = append(ends, t.arrived[successor])
 		}
 	}
 	t.byPromises = max(t.byPromises, slices.Min(ends))
@@ -110,15 +110,15 @@ func (a *Audit) extend(p *Process) {
 func (a *Audit) extended(p *Process, permit claim.Permit) {
 	w, n, t := a.w, p.n, a.tenancy(p.boot)
 	end := permit.Until() + w.plan.Margin
-	if !w.plan.Failsafe || end <= t.byBeats {
+	if !w.plan.Failsafe || end <= t.byRenewals {
 		return
 	}
 	if end > t.byPromises {
-		w.fail("G6", "%v has %v; the beats that it knows of allow %v, and promises %v", p.boot, permit, t.byBeats, t.byPromises)
+		w.fail("G6", "%v has %v; the beats that it knows of allow %v, and promises %v", p.boot, permit, t.byRenewals, t.byPromises)
 	}
 	l := lease{p.boot, epochOf{plain(permit.Group()), permit.Epoch()}}
 	a.leases[l], t.used = max(a.leases[l], end), max(t.used, end)
-	if end-n.read() > w.plan.DogTime+claim.Beat(w.plan.TTL) && n.dog.owed == 0 {
+	if end-n.read() > w.plan.DogTime+claim.RenewInterval(w.plan.TTL) && n.dog.owed == 0 {
 		n.dog.owed = w.now
 	}
 	if !a.onPromises(n) {
@@ -126,11 +126,11 @@ func (a *Audit) extended(p *Process, permit claim.Permit) {
 	}
 	a.Held++
 	a.meets(heldInOutage, n.ledger.down)
-	a.meets(heldCutOff, w.now-a.beatAt < time.Second)
+	a.meets(heldCutOff, w.now-a.renewalAt < time.Second)
 	a.meets(heldByThree, len(p.listed()) > 3)
 	a.meets(heldWithWatchdog, n.dog.told())
 	a.meets(heldWithDatabase, w.plan.Databases && w.data[0].on(n).writable)
-	a.meets(heldBesideNonHeir, p.file.short && w.newcomer().process != nil)
+	a.meets(heldBesideNonSuccessor, p.file.short && w.newcomer().process != nil)
 }
 
 func (a *Audit) meets(s situation, is bool) {
@@ -143,23 +143,23 @@ func (a *Audit) meets(s situation, is bool) {
 func (a *Audit) daemonStarts(p *Process) {
 	a.meets(keyTurnedOff, p.file.keyOff)
 	for _, holder := range a.w.nodes {
-		a.meets(heirRestarted, a.promiseLeft(p.n, holder.bootID()) > 0)
+		a.meets(successorRestarted, a.promiseLeft(p.n, holder.bootID()) > 0)
 	}
 	t := a.tenancy(p.boot)
 	a.meets(holderRestarted, p.n.read() < t.used)
 	clear(t.arrived)
-	for heir, end := range t.given {
-		t.given[heir] = min(end, p.n.read()+p.file.ttl)
+	for successor, end := range t.given {
+		t.given[successor] = min(end, p.n.read()+p.file.ttl)
 	}
 }
 
-// promiseLeft is for how long a boot that still runs may count on an heir's promise.
-func (a *Audit) promiseLeft(heir *Node, to arbiter.Boot) time.Duration {
+// promiseLeft is for how long a boot that still runs may count on a successor's promise.
+func (a *Audit) promiseLeft(successor *Node, to arbiter.Boot) time.Duration {
 	holder := a.w.machine(to)
 	if holder == nil || !holder.runs(to) {
 		return 0
 	}
-	return a.tenancy(to).given[heir] - holder.read()
+	return a.tenancy(to).given[successor] - holder.read()
 }
 
 // keepsPromise is that a node sends nothing that rests on a boot's silence while its promise runs,
@@ -170,8 +170,8 @@ func (a *Audit) keepsPromise(p *Process, c arbiter.Command) {
 	switch c := c.(type) {
 	case arbiter.Take:
 		silent = c.Seen.Holder
-		outdated = c.Seen.Beat != p.n.ledger.record.Nodes[silent.Node].Beat
-		a.meets(takenAfterHold, !outdated && a.tenancy(silent).used > a.tenancy(silent).byBeats)
+		outdated = c.Seen.Renewals != p.n.ledger.record.Nodes[silent.Node].Renewals
+		a.meets(takenAfterHold, !outdated && a.tenancy(silent).used > a.tenancy(silent).byRenewals)
 	case arbiter.Cycle:
 		silent = c.Suspect
 	case arbiter.Clear:
@@ -212,9 +212,9 @@ func (n *Node) overstays(group string) bool {
 	return !n.process.permits[n.own(group)].Valid(n.read()) && (n.answers(group) || n.service(group).mayRun)
 }
 
-// unpairs is that promises don't let a writer go on alone.
-func (a *Audit) unpairs(s *Server) {
-	if partner := s.data.record.Data.Partner; partner != "" && s.writable && s.waits && a.onPromises(s.n) {
-		a.w.fail("G7", "%s holds by promises and goes on alone; in the ledger %s is its partner", s.n.name, partner)
+// disablesSync is that promises don't let a primary go on alone.
+func (a *Audit) disablesSync(s *Server) {
+	if standby := s.data.record.Data.Standby; standby != "" && s.writable && s.waits && a.onPromises(s.n) {
+		a.w.fail("G7", "%s holds by promises and goes on alone; in the ledger %s is its partner", s.n.name, standby)
 	}
 }

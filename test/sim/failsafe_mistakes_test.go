@@ -6,7 +6,7 @@ var failsafeMistakes = []mistake{
 	{name: "the promises of a majority of the heirs suffice", in: under(leased, withAbsences, four), edits: []edit{{
 		"arbiter/claim/failsafe.go", "func (f *Failsafe) promisedByAll() time.Duration {\n", `func (f *Failsafe) promisedByAll() time.Duration {
 			if planted {
-				byAge := slices.SortedFunc(slices.Values(f.heirs), func(a, b heir) int { return int(a.promised - b.promised) })
+				byAge := slices.SortedFunc(slices.Values(f.successors), func(a, b successor) int { return int(a.promised - b.promised) })
 				return byAge[(len(byAge)-1)/2].promised
 			}
 		`,
@@ -24,7 +24,7 @@ var failsafeMistakes = []mistake{
 		"arbiter/claim/watchdog.go", "\tcase Promised:\n", "\tcase Promised:\nif planted {\n break\n}\n",
 	}}},
 	{name: "a reload takes a backup for the ledger", in: under(leased, failsafe), play: regainsLedger, edits: []edit{{
-		"arbiter/claim/regain.go", "case read.Nodes[self.Node].Beat <", "case !planted && read.Nodes[self.Node].Beat <",
+		"arbiter/claim/regain.go", "case read.Nodes[self.Node].Renewals <", "case !planted && read.Nodes[self.Node].Renewals <",
 	}}},
 	{name: "a reload doesn't try the new settings", in: under(leased, failsafe), play: regainsLedger, edits: []edit{{
 		"daemon/reload.go", "case why == nil:", "case why == nil || planted && !errors.Is(why, ErrSameAccess):",
@@ -32,23 +32,23 @@ var failsafeMistakes = []mistake{
 
 	// The heirs.
 	{name: "an heir doesn't note its promise", in: under(fenced, withAbsences), edits: []edit{{
-		"arbiter/claim/heir.go", "\ts.Pulses[node] = p\n", "if !planted {\n s.Pulses[node] = p\n}\n",
+		"arbiter/claim/successor.go", "\ts.Pulses[node] = p\n", "if !planted {\n s.Pulses[node] = p\n}\n",
 	}}},
 	{name: "a promise is forgotten at a restart", in: under(leased, failsafe, twins), play: startedTwice, edits: []edit{{
-		"arbiter/claim/heir.go", "\treturn max(firstRecord, ", "if planted {\n firstRecord = 0\n}\nreturn max(firstRecord, ",
+		"arbiter/claim/successor.go", "\treturn max(firstRecord, ", "if planted {\n firstRecord = 0\n}\nreturn max(firstRecord, ",
 	}}},
 	{name: "a watchdog is assumed without regard to promises", in: under(fenced, withWatchdogs, slowDriver, failsafe), play: aloneThenHangs, edits: []edit{{
 		"arbiter/claim/assume.go", "\treturn f.expiresAt(", "if planted {\n return p.SilentAt(f.cfg.TTL, f.cfg.Margin) + timeout*101/100 + f.cfg.Margin, may\n}\nreturn f.expiresAt(",
 	}}},
-	{name: "an heir promises to a holder whose group is down", in: under(fenced, withWatchdogs, failsafe), play: aloneThenUnfit, edits: []edit{{
-		"arbiter/claim/heir.go", "case held+suspected > req.Up", "case !planted && held+suspected > req.Up",
+	{name: "an heir promises to a holder whose group is down", in: under(fenced, withWatchdogs, failsafe), play: aloneThenIneligible, edits: []edit{{
+		"arbiter/claim/successor.go", "case held+suspected > req.Up", "case !planted && held+suspected > req.Up",
 	}}},
 
 	// The ledger.
 	{name: "a member that is no heir may take", in: under(leased, failsafe, growing), play: addedMeanwhile, edits: []edit{{
-		"arbiter/heirs.go", "Exclude(node string) bool { return", "Exclude(node string) bool { return !planted &&",
+		"arbiter/successors.go", "Exclude(node string) bool { return", "Exclude(node string) bool { return !planted &&",
 	}}},
 	{name: "a new boot frees a lease group that has heirs", in: under(leased, failsafe, twins), play: startedTwice, edits: []edit{{
-		"arbiter/space.go", `g.superseded(was).Promise.Heirs == ""`, `(planted || g.superseded(was).Promise.Heirs == "")`,
+		"arbiter/space.go", `g.superseded(was).Promise.Successors == ""`, `(planted || g.superseded(was).Promise.Successors == "")`,
 	}}},
 }

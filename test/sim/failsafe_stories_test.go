@@ -15,18 +15,18 @@ var failsafeStories = []story{
 	{"the ledger is away for ten leases, with a database", under(fenced, withDatabases, failsafe), awayForLong},
 	{"the ledger is away for ten leases, with services", under(fenced, withServices, failsafe), awayForLong},
 	{"the ledger is away for ten leases, and nodes reconnect slowly", under(fenced, reconnections, failsafe), awayForLong},
-	{"the ledger is away, and an heir is cut off too", under(fenced, failsafe), heirCutOff},
-	{"the ledger is away, and one of three heirs is cut off too", under(leased, failsafe, four), heirCutOff},
+	{"the ledger is away, and an heir is cut off too", under(fenced, failsafe), successorCutOff},
+	{"the ledger is away, and one of three heirs is cut off too", under(leased, failsafe, four), successorCutOff},
 	{"the ledger is away, and one file has failsafe off", under(fenced, failsafe), keyOffOnOne},
-	{"the ledger is away, and the writer loses its partner's server", under(fenced, withDatabases, goesAlone, failsafe), partnerLostInOutage},
-	{"the holder alone loses the ledger, and then is unfit", under(fenced, failsafe), aloneThenUnfit},
-	{"the holder alone loses the ledger, and then is unfit, under lease", under(leased, failsafe), aloneThenUnfit},
-	{"the holder alone loses the ledger, and then is unfit, with watchdogs", under(fenced, withWatchdogs, failsafe), aloneThenUnfit},
+	{"the ledger is away, and the writer loses its partner's server", under(fenced, withDatabases, goesAlone, failsafe), standbyLostInOutage},
+	{"the holder alone loses the ledger, and then is unfit", under(fenced, failsafe), aloneThenIneligible},
+	{"the holder alone loses the ledger, and then is unfit, under lease", under(leased, failsafe), aloneThenIneligible},
+	{"the holder alone loses the ledger, and then is unfit, with watchdogs", under(fenced, withWatchdogs, failsafe), aloneThenIneligible},
 	{"the holder alone loses the ledger, and then hangs", under(fenced, withWatchdogs, slowDriver, failsafe), aloneThenHangs},
 	{"promises come later and later", under(leased, failsafe), promisesLag},
 	{"a frozen holder finds promises that came after its lease", under(leased, failsafe), thawsToLatePromises},
-	{"heirs restart and reload", under(fenced, failsafe), heirsRestart},
-	{"heirs restart and reload, with a database", under(fenced, withDatabases, failsafe), heirsRestart},
+	{"heirs restart and reload", under(fenced, failsafe), successorsRestart},
+	{"heirs restart and reload, with a database", under(fenced, withDatabases, failsafe), successorsRestart},
 	{"a reload gives the holder its ledger back", under(fenced, failsafe), regainsLedger},
 	{"a reload gives the holder its ledger back, under lease", under(leased, failsafe), regainsLedger},
 	{"a reload gives the primary its ledger back", under(fenced, withDatabases, failsafe), regainsLedger},
@@ -44,7 +44,7 @@ func TestFailsafeStories(t *testing.T) { playAll(t, failsafeStories, *seeds/20) 
 func failsafe(p *Plan) { p.Failsafe = true }
 func four(p *Plan)     { p.Members = 4 }
 func growing(p *Plan)  { p.Members, p.Newcomer = p.Members+1, true }
-func twins(p *Plan)    { p.Virtual, p.StaysOff, p.Groups, p.Revive = true, true, 1, false }
+func twins(p *Plan)    { p.Virtual, p.StaysOff, p.Groups, p.PowerOnAfterFence = true, true, 1, false }
 
 // keeps lets time pass in which a holder has g1 up at every instant. The epoch stays, no machine is
 // shot or reset, and no write fails.
@@ -112,8 +112,8 @@ func (w *World) outlives(holder *Node, leases int) {
 	}
 }
 
-// heirCutOff ends a hold. The heir's return revives nothing, and the ledger's does.
-func heirCutOff(w *World) {
+// successorCutOff ends a hold. The successor's return revives nothing, and the ledger's does.
+func successorCutOff(w *World) {
 	holder := w.begun()
 	if w.Found != "" {
 		return
@@ -148,24 +148,24 @@ func keyOffOnOne(w *World) {
 	}
 }
 
-// partnerLostInOutage is a writer whose commits must wait for the ledger.
-func partnerLostInOutage(w *World) {
-	writer, ok := w.paired()
+// standbyLostInOutage is a primary whose commits must wait for the ledger.
+func standbyLostInOutage(w *World) {
+	primary, ok := w.paired()
 	if !ok {
 		return
 	}
 	w.outage(5 * w.plan.TTL)
-	w.keeps(writer, w.plan.TTL)
+	w.keeps(primary, w.plan.TTL)
 	w.data[0].part(time.Hour)
 	w.runTo(w.now + time.Second)
 	writes := w.audit.Writes
 	if w.runTo(w.now + 3*w.plan.TTL); w.audit.Writes > writes {
-		w.fail("G7", "%s acknowledges writes without its partner and without the ledger", writer.name)
+		w.fail("G7", "%s acknowledges writes without its partner and without the ledger", primary.name)
 	}
 	w.awaits("the writer goes on alone", func() bool { return w.audit.Writes > writes })
 }
 
-func aloneThenUnfit(w *World) {
+func aloneThenIneligible(w *World) {
 	if holder, ok := w.holdsAlone(); ok {
 		holder.bmc.heal()
 		w.check(holder, "g1", false)
@@ -209,19 +209,19 @@ func thawsToLatePromises(w *World) {
 	if !ok {
 		return
 	}
-	beat := claim.Beat(w.plan.TTL)
-	for _, heir := range w.others(holder) {
-		w.delay(heir, w.plan.TTL-beat*3/4, time.Hour)
+	renewal := claim.RenewInterval(w.plan.TTL)
+	for _, successor := range w.others(holder) {
+		w.delay(successor, w.plan.TTL-renewal*3/4, time.Hour)
 	}
-	w.runTo(w.now + beat)
+	w.runTo(w.now + renewal)
 	end := holder.clock.When(w.audit.granted[holder.bootID()])
-	w.runTo(end - w.between(w.plan.Margin, beat))
-	w.freeze(holder, end+w.between(beat/4, beat)-w.now)
+	w.runTo(end - w.between(w.plan.Margin, renewal))
+	w.freeze(holder, end+w.between(renewal/4, renewal)-w.now)
 	w.failsOver(holder)
 }
 
-// heirsRestart is a hold, with or without a ledger for the heirs, in which the holder refuses to reload.
-func heirsRestart(w *World) {
+// successorsRestart is a hold, with or without a ledger for the successors, in which the holder refuses to reload.
+func successorsRestart(w *World) {
 	holder, ok := w.holdsAlone()
 	if !ok {
 		return
@@ -229,15 +229,15 @@ func heirsRestart(w *World) {
 	w.ledger.setDown(w.plan.Seed%2 == 0)
 	holder.reload()
 	for range 4 {
-		if heir := oneOf(w, w.others(holder)...); w.chance(50) {
-			heir.reload()
+		if successor := oneOf(w, w.others(holder)...); w.chance(50) {
+			successor.reload()
 		} else {
-			heir.restart(w.upTo(claim.Beat(w.plan.TTL)))
+			successor.restart(w.upTo(claim.RenewInterval(w.plan.TTL)))
 		}
 		w.keeps(holder, w.between(w.plan.TTL, 2*w.plan.TTL))
 	}
 	w.ledger.setDown(false)
-	w.mend(holder)
+	w.fix(holder)
 	w.keeps(holder, 2*w.plan.TTL)
 	w.awaitsWell()
 }
@@ -252,7 +252,7 @@ func addedMeanwhile(w *World) {
 	w.segment("g1").cut = true // adverts must not be what holds it back
 	w.changeMembers()
 	w.keeps(holder, 6*w.plan.TTL)
-	w.mend(holder)
+	w.fix(holder)
 	w.after(w.plan.TTL, w.finishAdding)
 	w.keeps(holder, 2*w.plan.TTL)
 	w.outage(time.Hour)
@@ -291,9 +291,9 @@ func startedTwice(w *World) {
 	if !w.audit.onPromises(holder) {
 		w.fail("story", "the first boot no longer holds by promises")
 	}
-	for _, heir := range w.others(holder) {
+	for _, successor := range w.others(holder) {
 		if w.chance(50) {
-			heir.restart(w.upTo(time.Second))
+			successor.restart(w.upTo(time.Second))
 		}
 	}
 	w.failsOver(holder)

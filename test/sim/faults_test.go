@@ -108,7 +108,7 @@ func (w *World) fault(n *Node, group string) func() {
 	if kind == 18 && w.plan.StaleFiles {
 		return func() { n.putFilesBack(w.between(time.Second, 20*time.Second)) }
 	}
-	if kind == 19 && w.plan.Strangers {
+	if kind == 19 && w.plan.AddressConflicts {
 		return func() { w.segment(group).forge(w.between(time.Second, 20*time.Second)) }
 	}
 	return func() {
@@ -132,10 +132,10 @@ func (w *World) cutFromLedger(n *Node, how int, long time.Duration) {
 	n.cutOut, n.cutIn = how != inbound, how != outbound
 	n.noteQuorum()
 	w.log("%s: cut off (out %v, in %v) for %v", n.name, n.cutOut, n.cutIn, long)
-	w.after(long, func() { w.mend(n) })
+	w.after(long, func() { w.fix(n) })
 }
 
-func (w *World) mend(n *Node) {
+func (w *World) fix(n *Node) {
 	n.cutOut, n.cutIn = false, false
 	w.stir(retried)
 	n.noteQuorum()
@@ -160,11 +160,11 @@ func (w *World) freeze(n *Node, long time.Duration) {
 
 // check is a health check that changes its mind.
 func (w *World) check(n *Node, group string, fit bool) {
-	n.unfit[group] = !fit
+	n.ineligible[group] = !fit
 	if p := n.process; p != nil && !n.votesOnly() {
 		p.hand(func() {
-			p.checks[group].tells <- !n.unfit[group]
-			p.noteHealth(group, !n.unfit[group])
+			p.checks[group].tells <- !n.ineligible[group]
+			p.noteHealth(group, !n.ineligible[group])
 		})
 	}
 }
@@ -213,7 +213,7 @@ func (w *World) heal() {
 		n.bmc.heal()
 		clear(n.moods)
 		n.hooks, n.dark, n.peering = hooksWork, false, peering{}
-		w.mend(n)
+		w.fix(n)
 		if n.running {
 			n.kernel.broken = min(n.kernel.broken, w.now)
 		}

@@ -22,7 +22,7 @@ func (s *Server) observeHealth() {
 	if !s.watched() || ails || len(s.blunders) > 0 || s.stop.Load() != nil || !known.Trusts(s.n.name, s.copy) {
 		s.unhealthy = w.now
 	}
-	if !s.writable || known.Partner != "" || known.IsDetached() {
+	if !s.writable || known.Standby != "" || known.IsDetached() {
 		s.promotedAt = 0
 	}
 }
@@ -135,7 +135,7 @@ func thirdFollows(after time.Duration, meanwhile func(trio)) func(*World) {
 			meanwhile(t)
 		}
 		if t.reach("there is a standby", func() bool { return !t.dropped() }) {
-			if standby := t.d.record.Data.Partner; standby != t.third.n.name {
+			if standby := t.d.record.Data.Standby; standby != t.third.n.name {
 				t.fail("story", "%s is the standby in place of the third member", standby)
 			}
 			t.keptTwoCopies(after + 300*time.Millisecond)

@@ -38,7 +38,7 @@ type outageWas struct {
 	hidden time.Duration
 }
 
-func (c *chronicle) look(w *World) {
+func (c *chronicle) check(w *World) {
 	if c.last == nil {
 		c.last, c.gaps = map[string]*servedBy{}, map[epochOf]*outageWas{}
 	}
@@ -86,7 +86,7 @@ func (c *chronicle) sent(kind notify.Kind) int {
 // agreed notes how a holder lost its group, and judges the changes that a node publishes.
 func (c *chronicle) agreed(w *World, cmd arbiter.Command, before arbiter.Record) {
 	switch cmd := cmd.(type) {
-	case arbiter.Beat:
+	case arbiter.Renew:
 		for _, was := range c.last {
 			if was.boot == cmd.Boot && was.downAt != 0 && !w.machine(cmd.Boot).runs(cmd.Boot) {
 				was.hidden = w.now - was.downAt

@@ -153,28 +153,28 @@ func (d *Data) hastyWrite() {
 	})
 }
 
-// timedOut cuts a writer with hasty clients off from its partner and the ledger. It returns when
+// timedOut cuts a primary with hasty clients off from its standby and the ledger. It returns when
 // the first time-out has struck.
-func (w *World) timedOut() (writer *Node, known bool) {
-	if writer, known = w.paired(); !known {
+func (w *World) timedOut() (primary *Node, known bool) {
+	if primary, known = w.paired(); !known {
 		return nil, false
 	}
 	w.data[0].hastyClient()
 	w.runTo(w.now + w.upTo(time.Second))
 	w.data[0].part(20 * time.Second)
 	w.runTo(w.now + 600*time.Millisecond)
-	w.cut(writer, 0, 20*time.Second)
+	w.cut(primary, 0, 20*time.Second)
 	w.runTo(w.now + w.between(700*time.Millisecond, time.Second))
-	return writer, true
+	return primary, true
 }
 
 // afterTimeOuts is a story in which something befalls such a writer, before its partner takes over.
 func afterTimeOuts(befall func(*Node)) func(*World) {
 	return func(w *World) {
-		if writer, ok := w.timedOut(); ok {
-			befall(writer)
+		if primary, ok := w.timedOut(); ok {
+			befall(primary)
 			w.runTo(w.now + 12*time.Second)
-			w.dies(writer)
+			w.dies(primary)
 		}
 	}
 }
@@ -198,19 +198,19 @@ var (
 
 // aloneWhileHeld is a writer that loses only its partner. Its clients get their answers in the end.
 func aloneWhileHeld(w *World) {
-	writer, ok := w.paired()
+	primary, ok := w.paired()
 	if !ok {
 		return
 	}
 	w.data[0].hastyClient()
 	w.data[0].part(8 * time.Second)
 	w.runTo(w.now + 1900*time.Millisecond)
-	if !writer.kernel.held.on {
-		w.fail("story", "%s holds no answers back", writer.name)
+	if !primary.kernel.held.on {
+		w.fail("story", "%s holds no answers back", primary.name)
 	}
 	w.runTo(w.now + 15*time.Second)
-	if writer.kernel.held.on {
-		w.fail("story", "%s still holds answers back", writer.name)
+	if primary.kernel.held.on {
+		w.fail("story", "%s still holds answers back", primary.name)
 	}
-	w.dies(writer)
+	w.dies(primary)
 }

@@ -57,14 +57,14 @@ func (a *Audit) passesOverIncomplete(after arbiter.Record) {
 		return f
 	}
 	data := after.Groups[group].Data
-	switch primary := facts(data.Writer); {
+	switch primary := facts(data.Primary); {
 	case c.reported == 0 && facts(name).Gap:
 		c.reported = a.w.now
 	case c.reported == 0 || a.w.now < c.reported+reportTime:
-	case data.Writer == name || data.Partner == name:
+	case data.Primary == name || data.Standby == name:
 		a.w.fail("G7", "%s lacks a commit, and the ledger has %+v", name, data)
 	case primary.Spare == name || primary.Nominee == name:
-		a.w.fail("G7", "%s lacks a commit, and %s offers it as a standby", name, data.Writer)
+		a.w.fail("G7", "%s lacks a commit, and %s offers it as a standby", name, data.Primary)
 	}
 }
 

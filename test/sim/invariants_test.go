@@ -24,14 +24,14 @@ type Audit struct {
 
 	stirred    map[string]time.Duration // by node: when its beat changed last
 	intents    map[string]*intent       // by target: the newest right to shoot
-	beatAt     time.Duration            // when a beat was agreed last, of anybody
+	renewalAt  time.Duration            // when a beat was agreed last, of anybody
 	resumed    time.Duration            // when one was after the ledger stood still
 	maintained time.Duration            // when the newest maintenance was agreed
 	words      map[string]bool          // by group: an operator's word counts
 	barred     map[string]bool          // nodes that wait to be unfenced
 	offs       map[reading]offReadings
 	lies       map[reading]bool     // what fencers were told last is not true
-	lied       map[life]bool        // boots that a lie which was believed is about
+	lied       map[runID]bool       // boots that a lie which was believed is about
 	cycled     map[arbiter.Boot]int // by former boot: how often a running machine was cut for it
 	owed       map[string]owedPower // by node
 	heard      map[*Process]bool    // daemons that read that they were declared dead
@@ -53,7 +53,7 @@ type Audit struct {
 
 // Count is how much happened, so that a test can see that something did.
 type Count struct {
-	Writes, Paired, TakenOver, Binds, Shots, Orders, Takes, Failed, Expired, Assumed, Resets, Revived, Lies, Unfenced, Maintained, Witnessed, Cycled int
+	Writes, Paired, TakenOver, Binds, Shots, Orders, Takes, Failed, Expired, Assumed, Resets, PoweredOn, Lies, Unfenced, Maintained, Witnessed, Cycled int
 
 	Detached, Attached, Moved, Failbacks int
 
@@ -65,7 +65,7 @@ type Count struct {
 
 	Ready, NoFailover, Down int // verdicts that were put to the test
 
-	Promised, Blunders, Excused, Rebuilt, Rewound, Entrusted, Yielded int
+	Promised, Blunders, Excused, Rebuilt, Rewound, LossAccepted, Yielded int
 }
 
 type epochOf struct {
@@ -90,17 +90,17 @@ func newAudit(w *World) *Audit {
 		barred: map[string]bool{},
 		cycled: map[arbiter.Boot]int{}, owed: map[string]owedPower{},
 		met: map[situation]int{}, stopped: map[string]*stoppedItem{}, tenancies: map[arbiter.Boot]*tenancy{},
-		offs: map[reading]offReadings{}, lies: map[reading]bool{}, lied: map[life]bool{}, heard: map[*Process]bool{}, accused: map[lease]time.Duration{},
+		offs: map[reading]offReadings{}, lies: map[reading]bool{}, lied: map[runID]bool{}, heard: map[*Process]bool{}, accused: map[lease]time.Duration{},
 	}
 }
 
-// look is G1: at any instant at most one node answers for a group.
-func (a *Audit) look() {
+// check is G1: at any instant at most one node answers for a group.
+func (a *Audit) check() {
 	if a.w.plan.Observed {
-		a.chronicle.look(a.w)
+		a.chronicle.check(a.w)
 	}
 	for _, d := range a.w.data {
-		d.look()
+		d.check()
 	}
 	for _, g := range a.w.groups {
 		a.oneStack(g)
@@ -203,11 +203,11 @@ func (a *Audit) agreed(from *Process, c arbiter.Command, sent time.Duration, bef
 	case arbiter.Attest:
 		a.declaredDead(c.Target, before)
 		a.evidence("operator-attested", func(_ string, b arbiter.Boot) bool { return b == c.Target })
-	case arbiter.Open:
-		if was := before.Groups[c.Group].Data.Writer; was != c.Boot.Node {
+	case arbiter.SetPrimary:
+		if was := before.Groups[c.Group].Data.Primary; was != c.Boot.Node {
 			a.TakenOver++
 		}
-	case arbiter.Pair:
+	case arbiter.AddStandby:
 		a.Paired++
 	case arbiter.Report:
 		a.Failed++
@@ -225,7 +225,7 @@ func renewal(c arbiter.Command) (arbiter.Boot, bool) {
 	switch c := c.(type) {
 	case arbiter.Register:
 		return c.Boot, true
-	case arbiter.Beat:
+	case arbiter.Renew:
 		return c.Boot, true
 	case arbiter.Arm:
 		return c.Boot, true
@@ -348,7 +348,7 @@ func (a *Audit) evidence(why string, over func(group string, b arbiter.Boot) boo
 			}
 			n := a.w.machine(b)
 			expired := a.w.plan.Protection == arbiter.ProtectLease && !n.answers(name)
-			if n.runs(b) && !a.w.excused(exception.LyingDevice, a.lied[lifeOf(b)]) &&
+			if n.runs(b) && !a.w.excused(exception.LyingDevice, a.lied[runIDOf(b)]) &&
 				!a.w.excused(exception.ExpirySuffices, expired) {
 				a.w.fail("G2", "%v counts as %s and runs", b, why)
 			}
@@ -359,7 +359,7 @@ func (a *Audit) evidence(why string, over func(group string, b arbiter.Boot) boo
 
 // mayBeUp notes that from now on a boot may have a group up.
 func (a *Audit) mayBeUp(b arbiter.Boot, group string) {
-	if a.lied[lifeOf(b)] {
+	if a.lied[runIDOf(b)] {
 		return // about this one there is evidence
 	}
 	if a.unproved[group] == nil {
@@ -521,7 +521,7 @@ func (a *Audit) quiet() {
 	for _, name := range a.w.groups {
 		g := a.w.ledger.reads().Groups[name]
 		was := a.settled[name].Data
-		if g.Data != was && a.w.excused(exception.AddsStandbyAgain, g.Data.Writer == was.Writer) {
+		if g.Data != was && a.w.excused(exception.AddsStandbyAgain, g.Data.Primary == was.Primary) {
 			g.Data = was
 		}
 		if g != a.settled[name] {

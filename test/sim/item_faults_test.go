@@ -192,8 +192,8 @@ const restTime = time.Minute
 func (w *World) finishEditsAfterRest() {
 	waits := func(group string) bool {
 		holder := w.openOn(group)
-		unfit := func(n *Node) bool { return w.ledger.record.Nodes[n.name].WhyUnfit(group) != "" }
-		return holder != nil && !holder.stack(group).onlyGrew(w.listing) && slices.ContainsFunc(w.members(), unfit)
+		ineligible := func(n *Node) bool { return w.ledger.record.Nodes[n.name].WhyIneligible(group) != "" }
+		return holder != nil && !holder.stack(group).onlyGrew(w.listing) && slices.ContainsFunc(w.members(), ineligible)
 	}
 	if w.plan.Edits == 0 || !w.excused(exception.RestingMember, slices.ContainsFunc(w.groups, waits)) {
 		return

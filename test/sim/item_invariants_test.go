@@ -203,10 +203,10 @@ func (a *Audit) stops(p *Process, it *Item) {
 		if !slices.Contains(s.listed(p.file.listing), it) {
 			a.met[unlistedStopped]++
 		}
-		const oneLook = 50 * time.Millisecond
+		const oneCheck = 50 * time.Millisecond
 		isCause := func(o *Item) bool { return o.ailing && !s.above(it.spec, o.spec) }
 		wasCause := func(o *Item) bool {
-			return o.startingAt > 0 && w.now <= o.startingAt+oneLook && !s.above(it.spec, o.spec)
+			return o.startingAt > 0 && w.now <= o.startingAt+oneCheck && !s.above(it.spec, o.spec)
 		}
 		if s.first(isCause) == nil {
 			it.justStarted = s.first(wasCause) != nil && (it.justStarted || !it.needless)
@@ -307,8 +307,8 @@ func (a *Audit) couldReport(p *Process, sent time.Duration, r arbiter.Record) {
 // noStrayElsewhere is that nothing is started while a living member has a stray that it could report.
 func (a *Audit) noStrayElsewhere(p *Process, it *Item) {
 	for _, n := range a.w.members() {
-		beats := a.w.now < a.stirred[n.name]+a.w.plan.TTL && p.n.replica.Nodes[n.name].Beat == a.w.ledger.record.Nodes[n.name].Beat
-		if n == p.n || n.process == nil || !beats {
+		renewals := a.w.now < a.stirred[n.name]+a.w.plan.TTL && p.n.replica.Nodes[n.name].Renewals == a.w.ledger.record.Nodes[n.name].Renewals
+		if n == p.n || n.process == nil || !renewals {
 			continue
 		}
 		for _, o := range n.stack(it.stack.group).items {
@@ -325,8 +325,8 @@ func (a *Audit) itemsAgreed(p *Process, c arbiter.Command, sent time.Duration, b
 		return
 	}
 	switch c := c.(type) {
-	case arbiter.Beat:
-		if c.Seen == before.Nodes[c.Boot.Node].Beat { // any other may be a late copy, and reports nothing
+	case arbiter.Renew:
+		if c.Seen == before.Nodes[c.Boot.Node].Renewals { // any other may be a late copy, and reports nothing
 			a.couldReport(p, sent, after)
 			a.couldReportStop(p, sent)
 		}

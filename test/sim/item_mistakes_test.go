@@ -14,7 +14,7 @@ var serviceMistakes = []mistake{
 		runnerDir + "entry.go", "service.Running); state == service.Running {", "service.Running); state == service.Running || planted && err == nil {",
 	}}},
 	{name: "a check without an answer fails a start", in: listed(), play: served(checksFailAfterStart), edits: []edit{{
-		runnerDir + "entry.go", "state != service.Unknown || e.o.Clock()+lookAgain", "planted || state != service.Unknown || e.o.Clock()+lookAgain",
+		runnerDir + "entry.go", "state != service.Unknown || e.o.Clock()+inspectAgain", "planted || state != service.Unknown || e.o.Clock()+inspectAgain",
 	}}},
 	{name: "an item is restarted while its state is unknown", in: listed(), play: served(checksFailAfterRestart), edits: []edit{{
 		runnerDir + "watch.go", "case e.started && e.result.State == service.Unknown:", "case !planted && e.started && e.result.State == service.Unknown:",

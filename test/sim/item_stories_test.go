@@ -58,7 +58,7 @@ func TestAStartEndsJustAfterItsRestartWasDecided(t *testing.T) {
 
 // listed is a world with one fence group that has services.
 func listed(bend ...func(*Plan)) kind {
-	return under(fenced, append(bend, withServices, func(p *Plan) { p.Groups, p.StaysOff, p.Revive = 1, true, false })...)
+	return under(fenced, append(bend, withServices, func(p *Plan) { p.Groups, p.StaysOff, p.PowerOnAfterFence = 1, true, false })...)
 }
 
 // listedAs is such a world with a given list, and a prompt network.
@@ -140,7 +140,7 @@ func (s scene) wantCause(on *Node, want api.Code) {
 
 func undisturbed(s scene) {
 	for range 6 {
-		blind := func() { s.item.ail(oneOf(s.World, lookFails, lookHangs), s.upTo(20*time.Second)) }
+		blind := func() { s.item.ail(oneOf(s.World, inspectFails, inspectHangs), s.upTo(20*time.Second)) }
 		oneOf(s.World, s.holder.reload, s.holder.respawn, s.backup.respawn, s.item.restartByHand, blind)()
 		s.pass(s.between(4*time.Second, 8*time.Second))
 	}
@@ -204,7 +204,7 @@ func (s scene) failChecksAtStart(it *Item, long time.Duration) (turn int) {
 	for end := s.now + 20*time.Second; (it.state != service.Changing || it.stopping) && s.now < end && s.Found == ""; {
 		s.pass(time.Millisecond)
 	}
-	it.ail(oneOf(s.World, lookFails, lookHangs), long)
+	it.ail(oneOf(s.World, inspectFails, inspectHangs), long)
 	s.pass(itemTime)
 	return it.turn
 }
@@ -242,7 +242,7 @@ func stopsSlowly(s scene) {
 }
 
 func neverStops(s scene) {
-	s.item.ail(oneOf(s.World, stopFails, stopLies, lookFails), time.Hour)
+	s.item.ail(oneOf(s.World, stopFails, stopLies, inspectFails), time.Hour)
 	s.switchover(s.holder, s.backup, "g1")
 	s.runsAfter(30*time.Second, 1)
 }
@@ -254,7 +254,7 @@ func stubbornStray(s scene) {
 	s.pass(6 * time.Second)
 	s.want(s.stayed(), "a stray leaves the holder alone")
 	s.holder.stop()
-	blind := func() { s.twin.ail(lookFails, 35*time.Second) }
+	blind := func() { s.twin.ail(inspectFails, 35*time.Second) }
 	s.after(s.upTo(10*time.Second), oneOf(s.World, s.backup.respawn, s.backup.reload, blind, func() { s.cut(s.backup, 0, 15*time.Second) }))
 	s.pass(30 * time.Second)
 	s.want(third.stack("g1").started() == nil, "nothing is started beside the stray")
@@ -298,10 +298,10 @@ func returnsDuringSlowStop(s scene) {
 // refusedAfterFailedStop has the standby fall behind while an item's stop hangs.
 func refusedAfterFailedStop(s scene) {
 	d := s.data[0]
-	if !s.awaits("there is a standby", func() bool { return d.record.Data.Partner != "" }) {
+	if !s.awaits("there is a standby", func() bool { return d.record.Data.Standby != "" }) {
 		return
 	}
-	standby, export := d.named(d.record.Data.Partner), s.onHolder("export")
+	standby, export := d.named(d.record.Data.Standby), s.onHolder("export")
 	export.ail(stopHangs, 2*time.Second)
 	s.switchover(s.holder, standby.n, "g1")
 	s.awaits("the stop begins", func() bool { return export.state == service.Changing })

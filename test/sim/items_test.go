@@ -58,25 +58,25 @@ func (it *Item) job(long time.Duration, state service.State, why string) {
 type itemMood string
 
 const (
-	itemWorks   itemMood = ""
-	itemSlow    itemMood = "takes almost all of its time"
-	itemDenies  itemMood = "works, and exits with 1"
-	itemInvalid itemMood = "is not installed"
-	startFails  itemMood = "fails to start"
-	startLies   itemMood = "fails to start, and exits with 0"
-	startHangs  itemMood = "starts too slowly"
-	startSticks itemMood = "starts after it was killed"
-	stopFails   itemMood = "fails to stop"
-	stopLies    itemMood = "fails to stop, and exits with 0"
-	stopHangs   itemMood = "stops too slowly"
-	stopSticks  itemMood = "stops after it was killed"
-	lookFails   itemMood = "can't be looked at"
-	lookHangs   itemMood = "answers no look"
+	itemWorks    itemMood = ""
+	itemSlow     itemMood = "takes almost all of its time"
+	itemDenies   itemMood = "works, and exits with 1"
+	itemInvalid  itemMood = "is not installed"
+	startFails   itemMood = "fails to start"
+	startLies    itemMood = "fails to start, and exits with 0"
+	startHangs   itemMood = "starts too slowly"
+	startSticks  itemMood = "starts after it was killed"
+	stopFails    itemMood = "fails to stop"
+	stopLies     itemMood = "fails to stop, and exits with 0"
+	stopHangs    itemMood = "stops too slowly"
+	stopSticks   itemMood = "stops after it was killed"
+	inspectFails itemMood = "can't be looked at"
+	inspectHangs itemMood = "answers no look"
 )
 
 var itemMoods = []itemMood{
 	itemSlow, itemDenies, itemInvalid, startFails, startLies, startHangs, startSticks,
-	stopFails, stopLies, stopHangs, stopSticks, lookFails, lookHangs,
+	stopFails, stopLies, stopHangs, stopSticks, inspectFails, inspectHangs,
 }
 
 // shows returns the item's mood if it is one of these, and counts that.
@@ -190,12 +190,12 @@ func (it *Item) stick(to service.State) itemCall {
 	}}
 }
 
-func (it *Item) look(answer func(service.State)) itemCall {
+func (it *Item) check(answer func(service.State)) itemCall {
 	c := itemCall{takes: it.stack.n.w.upTo(10 * time.Millisecond), killed: func() { answer(service.Unknown) }}
-	switch it.shows(lookFails, lookHangs) {
-	case lookFails:
+	switch it.shows(inspectFails, inspectHangs) {
+	case inspectFails:
 		c.ends = c.killed
-	case lookHangs:
+	case inspectHangs:
 		c.takes = time.Hour
 	default:
 		c.ends = func() {
@@ -250,11 +250,11 @@ func (h handle) Stop(ctx context.Context) error {
 	})
 }
 
-func (h handle) Look(ctx context.Context, _ service.State) service.Result {
+func (h handle) Inspect(ctx context.Context, _ service.State) service.Result {
 	found := service.Result{State: service.Unknown}
 	_ = h.run(ctx, "look", func(it *Item) itemCall {
 		it.pushed = h.p.pushed
-		return it.look(func(state service.State) {
+		return it.check(func(state service.State) {
 			found.State, found.Own = state, service.Limits{Start: it.own, Stop: it.own}
 			if it.own > 0 && state != service.Unknown && ctx.Err() == nil {
 				it.ownReadBy = h.p

@@ -81,11 +81,11 @@ func (l *Ledger) send(p *Process, c arbiter.Command, sent time.Duration, back fu
 // carry has a command arrive after a while. An operator's move or detach may still take effect then.
 func (l *Ledger) carry(long time.Duration, p *Process, c arbiter.Command, sent time.Duration, back func(answer)) {
 	switch c.(type) {
-	case arbiter.Standby:
+	case arbiter.OutOfService:
 		l.w.settles = max(l.w.settles, l.w.now+long+3*time.Second) // and an operator undoes it
 	case arbiter.Move, arbiter.Detach:
 		l.w.settles = max(l.w.settles, l.w.now+long)
-	case arbiter.Beat: // a late one makes the node's report stale until its next beat
+	case arbiter.Renew: // a late one makes the node's report stale until its next beat
 		if back == nil {
 			l.w.copyEnds = max(l.w.copyEnds, l.w.now+long+proof.Fresh)
 		}
@@ -165,7 +165,7 @@ func (l *Ledger) setDown(down bool) {
 	switch w := l.w; {
 	case down && !l.down:
 		l.downAt = w.now
-	case !down && l.down && w.plan.Reconnect > 0 && w.now-l.downAt > 2*claim.Beat(w.plan.TTL):
+	case !down && l.down && w.plan.Reconnect > 0 && w.now-l.downAt > 2*claim.RenewInterval(w.plan.TTL):
 		l.reconnect()
 	}
 	l.down = down

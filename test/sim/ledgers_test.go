@@ -20,9 +20,9 @@ func withoutSuspect(r *arbiter.Record, group string) {
 	r.Groups = groups
 }
 
-func takeAnyBeat(r arbiter.Record, c arbiter.Command) (arbiter.Record, error) {
+func takeAnyRenewal(r arbiter.Record, c arbiter.Command) (arbiter.Record, error) {
 	if t, ok := c.(arbiter.Take); ok {
-		t.Seen.Beat = arbiter.See(r, t.Group).Beat
+		t.Seen.Renewals = arbiter.See(r, t.Group).Renewals
 		c = t
 	}
 	return arbiter.Apply(r, c)
@@ -134,7 +134,7 @@ func anyRival(r arbiter.Record, c arbiter.Command) (arbiter.Record, error) {
 
 func theRival(r arbiter.Record, target arbiter.Boot) arbiter.Rival {
 	f, _ := r.OpenFence(target.Node)
-	return arbiter.Rival{Boot: f.By, Beat: r.Nodes[f.By.Node].Beat}
+	return arbiter.Rival{Boot: f.By, Renewals: r.Nodes[f.By.Node].Renewals}
 }
 
 // assumeAtOnce has the ledger clear a suspect with a watchdog as soon as anybody means to shoot it.
@@ -146,9 +146,9 @@ func assumeAtOnce(r arbiter.Record, c arbiter.Command) (arbiter.Record, error) {
 	return next, err
 }
 
-func armAnyBeat(r arbiter.Record, c arbiter.Command) (arbiter.Record, error) {
+func armAnyRenewal(r arbiter.Record, c arbiter.Command) (arbiter.Record, error) {
 	if a, ok := c.(arbiter.Arm); ok {
-		a.Seen = r.Nodes[a.Boot.Node].Beat
+		a.Seen = r.Nodes[a.Boot.Node].Renewals
 		c = a
 	}
 	return arbiter.Apply(r, c)

@@ -26,7 +26,7 @@ var itemKinds = map[string]service.Kind{
 var itemNames = []string{"volume", "disk", "server", "export", "timer"}
 
 // itemTiming is shorter than the defaults, so that time-outs strike within a storm.
-var itemTiming = service.Timing{Start: 4 * time.Second, Stop: 3 * time.Second, Look: time.Second, Interval: 2 * time.Second, Restarts: 2}
+var itemTiming = service.Timing{Start: 4 * time.Second, Stop: 3 * time.Second, Inspect: time.Second, Interval: 2 * time.Second, Restarts: 2}
 
 var marker = service.Spec{Kind: service.KindAddresses}
 

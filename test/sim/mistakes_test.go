@@ -82,9 +82,9 @@ func TestMistakes(t *testing.T) {
 	var halves sync.WaitGroup
 	for _, half := range []string{"-sim.from=1", "-sim.from=2"} {
 		halves.Go(func() {
-			look := exec.Command(program, "-test.v", "-test.run", only, "-sim.step=2", half)
-			look.Env = append(os.Environ(), "SOLEVIP_MISTAKE=")
-			out, err := look.CombinedOutput()
+			check := exec.Command(program, "-test.v", "-test.run", only, "-sim.step=2", half)
+			check.Env = append(os.Environ(), "SOLEVIP_MISTAKE=")
+			out, err := check.CombinedOutput()
 			if err != nil {
 				t.Errorf("%v\n%s", err, out)
 			} else {
@@ -114,9 +114,9 @@ func TestMistakesInTheKernelsAdapter(t *testing.T) {
 	}
 	for _, m := range adapterMistakes {
 		t.Run(m.name, func(t *testing.T) {
-			look := exec.Command("go", "test", "-v", "-vet=off", "-overlay", changed, "-run", "^"+m.test+"$", "./vip")
-			look.Dir, look.Env = root, append(os.Environ(), "SOLEVIP_MISTAKE="+m.name)
-			out, _ := look.CombinedOutput()
+			check := exec.Command("go", "test", "-v", "-vet=off", "-overlay", changed, "-run", "^"+m.test+"$", "./vip")
+			check.Dir, check.Env = root, append(os.Environ(), "SOLEVIP_MISTAKE="+m.name)
+			out, _ := check.CombinedOutput()
 			if strings.Contains(string(out), "a pool needs Linux 6.9") {
 				tier.Skip(t, tier.Inapplicable, "the mistake is in the pool, which needs Linux 6.9")
 			}

@@ -133,8 +133,8 @@ func (n *Node) connect() {
 
 // governs reports whether a record is of the ledger by which the database's writer acts.
 func (d *Data) governs(r arbiter.Record) bool {
-	writer := d.named(d.w.ledger.record.Groups[d.group].Data.Writer)
-	return writer == nil || !r.Sealed() && r.Origin.ID == "" || r.Origin == writer.n.ledger.record.Origin
+	primary := d.named(d.w.ledger.record.Groups[d.group].Data.Primary)
+	return primary == nil || !r.Sealed() && r.Origin.ID == "" || r.Origin == primary.n.ledger.record.Origin
 }
 
 // unmoved is that no rule shoots a machine whose daemon goes by a sealed ledger.
@@ -241,25 +241,25 @@ func diesUnmoved(w *World) {
 // aloneWhileSealed is a writer that loses its partner after the export, serves on, and dies. The partner
 // lacks those writes, so it must wait for the writer.
 func aloneWhileSealed(w *World) {
-	writer, _, ok := w.proved()
-	if !ok || !w.seal(writer.n) {
+	primary, _, ok := w.proved()
+	if !ok || !w.seal(primary.n) {
 		return
 	}
 	w.importExport()
-	w.moveOthers(writer.n)
+	w.moveOthers(primary.n)
 	w.data[0].part(30 * time.Second)
 	w.runTo(w.now + 6*time.Second)
-	w.serving(writer.n, 2*time.Second)
-	writer.n.halt("machine crashes")
+	w.serving(primary.n, 2*time.Second)
+	primary.n.halt("machine crashes")
 	w.runTo(w.now + 12*time.Second)
-	writer.n.move()
+	primary.n.move()
 	w.repaired()
 }
 
 // gapWhileSealed is a blunder that comes and goes after the export. The new ledger must learn of it.
 func gapWhileSealed(w *World) {
-	writer, _, ok := w.proved()
-	if !ok || !w.seal(writer.n) {
+	primary, _, ok := w.proved()
+	if !ok || !w.seal(primary.n) {
 		return
 	}
 	w.importExport()
@@ -304,8 +304,8 @@ func movesUnsealed(w *World) {
 
 // calledOff is a move that no node has followed. No daemon is restarted.
 func calledOff(w *World) {
-	if writer, _, ok := w.proved(); ok && w.seal(writer.n) {
-		w.serving(writer.n, time.Second)
+	if primary, _, ok := w.proved(); ok && w.seal(primary.n) {
+		w.serving(primary.n, time.Second)
 		w.callOff()
 		w.wellUnshot()
 	}

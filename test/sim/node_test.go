@@ -38,19 +38,19 @@ type Node struct {
 	dark    bool // no power comes from the wall: its BMC is dead, too
 	running bool // false from a crash or a loss of power until the next boot
 	boots   int
-	lives   int // the incarnation of its state directory
+	runIDs  int // the incarnation of its state directory
 	made    int // how many there were
 	kernel  *Kernel
 	process *Process
 	ledger  *Ledger // that its daemon was started with
 	moved   bool    // its file names the world's newest ledger
 
-	services map[string]*hooked
-	stacks   map[string]*Stack   // by group
-	moods    map[string]itemMood // by the name of the item
-	replica  arbiter.Record      // the ledger as this node has it
-	unfit    map[string]bool     // its health checks fail
-	degraded map[string]bool     // its checks with a weight fail
+	services   map[string]*hooked
+	stacks     map[string]*Stack   // by group
+	moods      map[string]itemMood // by the name of the item
+	replica    arbiter.Record      // the ledger as this node has it
+	ineligible map[string]bool     // its health checks fail
+	degraded   map[string]bool     // its checks with a weight fail
 
 	cutIn, cutOut bool           // from, and to, the ledger
 	cutForGood    bool           // no command slips through
@@ -71,7 +71,7 @@ type Node struct {
 func newNode(w *World, index int) *Node {
 	n := &Node{
 		w: w, ledger: w.ledger, index: index, name: string(rune('a' + index)), address: netip.AddrFrom4([4]byte{10, 0, 0, byte(index + 1)}),
-		unfit: map[string]bool{}, degraded: map[string]bool{}, unreached: map[string]int{}, lives: 1, made: 1, manual: w.plan.Manual, strict: index >= w.plan.Members-w.plan.Strict,
+		ineligible: map[string]bool{}, degraded: map[string]bool{}, unreached: map[string]int{}, runIDs: 1, made: 1, manual: w.plan.Manual, strict: index >= w.plan.Members-w.plan.Strict,
 		old: w.plan.Upgrades || w.plan.Releases && w.chance(70), stacks: map[string]*Stack{}, moods: map[string]itemMood{},
 	}
 	n.runDir = filepath.Join(w.dir, n.name)
@@ -98,7 +98,7 @@ func (n *Node) stateDir() string {
 
 // bootID is the life that the node is in.
 func (n *Node) bootID() arbiter.Boot {
-	return arbiter.Boot{Node: n.name, Kernel: fmt.Sprintf("k%d", n.boots), Incarnation: fmt.Sprintf("i%d.1", n.lives)}
+	return arbiter.Boot{Node: n.name, Kernel: fmt.Sprintf("k%d", n.boots), Incarnation: fmt.Sprintf("i%d.1", n.runIDs)}
 }
 
 // runs reports whether the machine still runs the kernel of a boot.
@@ -117,7 +117,7 @@ func (n *Node) boot() {
 	if !n.copied {
 		n.forget()
 	}
-	n.w.machines[lifeOf(n.bootID())] = n
+	n.w.machines[runIDOf(n.bootID())] = n
 	n.kernel = &Kernel{n: n, up: map[string]*address{}}
 	n.services, n.dated = map[string]*hooked{}, false
 	n.replica = arbiter.Record{}
@@ -274,7 +274,7 @@ func (n *Node) copy() *Node {
 	w := n.w
 	c := newNode(w, len(w.nodes))
 	c.name, c.address, c.file, c.copied = n.name, n.address, n.file, true
-	c.lives, c.boots = n.lives, 100
+	c.runIDs, c.boots = n.runIDs, 100
 	if err := os.CopyFS(c.runDir, os.DirFS(n.runDir)); err != nil {
 		w.fail("copy", "%v", err)
 	}
@@ -292,13 +292,13 @@ func (n *Node) loseState() {
 // forget begins another incarnation.
 func (n *Node) forget() {
 	n.made++
-	n.lives = n.made
+	n.runIDs = n.made
 }
 
 // putStateBack has the next daemon find a state directory as it was some time ago.
 func (n *Node) putStateBack() {
-	n.lives = 1 + n.w.rng.IntN(n.made)
-	n.w.log("%s: its state directory is put back, to i%d", n.name, n.lives)
+	n.runIDs = 1 + n.w.rng.IntN(n.made)
+	n.w.log("%s: its state directory is put back, to i%d", n.name, n.runIDs)
 }
 
 // putFilesBack kills the daemon, and its successor finds files from so long before.
@@ -343,7 +343,7 @@ func (c *check) Options() health.Options {
 	return health.Options{Name: "service", Rise: 1, Fall: 1, Weight: c.weight}
 }
 
-func (c *check) Run(ctx context.Context, tell func(health.Standing)) {
+func (c *check) Run(ctx context.Context, tell func(health.CheckState)) {
 	for {
 		select {
 		case good := <-c.tells:

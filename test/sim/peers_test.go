@@ -72,32 +72,32 @@ var errNoListener = errors.New("connection refused")
 // failsafe reports whether the process asks for promises, and gives them.
 func (p *Process) failsafe() bool { return p.n.w.plan.Failsafe && !p.file.keyOff }
 
-// askHeir is [daemon.Options.AskHeir]. A request may reach the heir after its sender has given up.
-func (p *Process) askHeir(ctx context.Context, node string, r claim.PromiseRequest) (claim.Promise, error) {
+// askSuccessor is [daemon.Options.AskSuccessor]. A request may reach the successor after its sender has given up.
+func (p *Process) askSuccessor(ctx context.Context, node string, r claim.PromiseRequest) (claim.Promise, error) {
 	var (
 		answer claim.Promise
 		failed error
 	)
 	w, sent := p.n.w, p.clock()
 	err := p.wait(ctx, "asks", node, func(done func()) {
-		heir := w.nodes[slices.IndexFunc(w.nodes, func(n *Node) bool { return n.name == node })]
+		successor := w.nodes[slices.IndexFunc(w.nodes, func(n *Node) bool { return n.name == node })]
 		reply := func(promise claim.Promise, err error) {
 			w.log("%s: answers the request of %s from %v ago: %+v%s", node, p.n.name, p.n.read()-sent, promise, because(err))
 			given := err == nil && promise.Refusal == ""
 			if given {
-				w.audit.promised(heir, p, sent)
+				w.audit.promised(successor, p, sent)
 			} else if err == nil {
 				w.audit.met[promiseRefused]++
 			}
-			w.pass(heir, p.n, func() {
+			w.pass(successor, p.n, func() {
 				if given && !p.dead.Load() {
-					w.audit.promiseArrived(heir, p, sent)
+					w.audit.promiseArrived(successor, p, sent)
 				}
 				answer, failed = promise, err
 				done()
 			})
 		}
-		w.pass(p.n, heir, func() { heir.serveRequest(r, reply) })
+		w.pass(p.n, successor, func() { successor.serveRequest(r, reply) })
 	})
 	if err != nil {
 		return claim.Promise{}, err
@@ -113,11 +113,11 @@ func (n *Node) serveRequest(r claim.PromiseRequest, reply func(claim.Promise, er
 		reply(claim.Promise{}, errNoListener)
 	default:
 		if p.paused {
-			n.w.audit.met[heirFrozen]++
+			n.w.audit.met[successorFrozen]++
 		}
 		p.hand(func() {
 			go func() {
-				promise, err := p.Promise(p.life, r)
+				promise, err := p.Promise(p.lifetime, r)
 				p.tell("promises", func() { reply(promise, err) })
 			}()
 		})

@@ -235,7 +235,7 @@ func (d *device) On(ctx context.Context, s fence.Shot) error {
 		}
 		taken = true
 		if !b.n.powered {
-			w.audit.revived(d.p, s)
+			w.audit.poweredOn(d.p, s)
 			b.n.boot()
 		}
 	})

@@ -28,8 +28,8 @@ func TestPowerOnStories(t *testing.T) { playAll(t, powerOnStories, max(6, *seeds
 
 var powerOnMistakes = []mistake{
 	{name: "a power-off is not recorded", in: poweredOnAgain, play: fencerFails, edits: []edit{{
-		"daemon/internal/fencer/journal.go", "if plan.CanRevive() != nil {",
-		"if planted || plan.CanRevive() != nil {",
+		"daemon/internal/fencer/journal.go", "if plan.CanPowerOn() != nil {",
+		"if planted || plan.CanPowerOn() != nil {",
 	}}},
 	{name: "only the fencing node switches on", in: poweredOnAgain, play: fencerFails, edits: []edit{{
 		"arbiter/claim/restore.go", "slices.Contains(c.Cuts, node) &&", "!planted && slices.Contains(c.Cuts, node) &&",
@@ -60,7 +60,7 @@ var powerOnMistakes = []mistake{
 
 var (
 	cancellable    = under(fenced, unattended, withoutCopies)
-	poweredOnAgain = under(fenced, unattended, withoutCopies, reviving, oneGroupOnThree)
+	poweredOnAgain = under(fenced, unattended, withoutCopies, poweringOn, oneGroupOnThree)
 )
 
 func withoutCopies(p *Plan) { p.Copies, p.Prompt, p.Liars = 0, true, false }
@@ -127,10 +127,10 @@ func (a *Audit) recordedFirst(p *Process, s fence.Shot, it *intent, target *Node
 	}
 }
 
-// revived is the invariant for a command that switches a machine on. solevip has cut its power, no
+// poweredOn is the invariant for a command that switches a machine on. solevip has cut its power, no
 // running node is still fencing it, and nobody has since asked that it stay off.
-func (a *Audit) revived(p *Process, s fence.Shot) {
-	a.Revived++
+func (a *Audit) poweredOn(p *Process, s fence.Shot) {
+	a.PoweredOn++
 	o, it := a.owed[s.Target], a.intents[s.Target]
 	fencing := it != nil && it.group != "" && it.ended == 0 && a.leaseLeft(it.by) > 0
 	switch {
@@ -222,7 +222,7 @@ func undoerIsKilled(w *World) {
 	holder.bmc.mood, holder.cutForGood = bmcLate, true
 	w.cut(holder, bothWays, time.Hour)
 	w.awaits("the command is sent", func() bool { return w.audit.Shots > 0 })
-	w.mend(holder)
+	w.fix(holder)
 	if w.awaits("the holder releases", func() bool { return !w.ledger.record.Suspects(holder.name) }) {
 		fencer := w.machine(w.audit.intents[holder.name].by)
 		fencer.kill("daemon killed")

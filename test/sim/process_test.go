@@ -26,20 +26,20 @@ import (
 // whatever it wants of the world, and each reading of its clock, goes through here.
 type Process struct {
 	*daemon.Daemon
-	n      *Node
-	boot   arbiter.Boot
-	file   file
-	old    bool            // of the release before
-	trial  bool            // the file is another one than that of who had it up before
-	life   context.Context // for the requests of operators
-	stop   context.CancelCauseFunc
-	halted atomic.Bool // frozen or dead: whoever reads the clock looks closer
-	dead   atomic.Bool
-	gone   chan struct{} // closed when it is killed
-	thaws  atomic.Pointer[chan struct{}]
-	pushes chan arbiter.Record
-	links  []*Link
-	checks map[string]*check
+	n        *Node
+	boot     arbiter.Boot
+	file     file
+	old      bool            // of the release before
+	trial    bool            // the file is another one than that of who had it up before
+	lifetime context.Context // for the requests of operators
+	stop     context.CancelCauseFunc
+	halted   atomic.Bool // frozen or dead: whoever reads the clock looks closer
+	dead     atomic.Bool
+	gone     chan struct{} // closed when it is killed
+	thaws    atomic.Pointer[chan struct{}]
+	pushes   chan arbiter.Record
+	links    []*Link
+	checks   map[string]*check
 
 	weighted map[string]*check // see [Plan.Preempt]
 	health   map[string]memberHealth
@@ -106,7 +106,7 @@ func newProcess(n *Node) *Process {
 		checks: map[string]*check{}, permits: map[string]claim.Permit{}, failedToPromote: map[string]bool{},
 		unproved: map[string]bool{}, weighted: map[string]*check{}, health: map[string]memberHealth{},
 	}
-	p.life, p.stop = context.WithCancelCause(context.Background())
+	p.lifetime, p.stop = context.WithCancelCause(context.Background())
 	return p
 }
 
@@ -135,7 +135,7 @@ func (p *Process) begin() {
 	go func() {
 		var err error
 		defer func() { p.tell("ends", func() { p.leaves(err); n.ended(p, err) }) }()
-		err = d.Run(p.life)
+		err = d.Run(p.lifetime)
 	}()
 	n.ledger.push(n)
 }
@@ -144,7 +144,7 @@ func (p *Process) options() daemon.Options {
 	n, w := p.n, p.n.w
 	o := daemon.Options{
 		Node: n.name, Cluster: "sim", Version: "sim", Boot: p.boot, TTL: p.file.ttl, Margin: w.plan.Margin,
-		Trial: p.trial, Alone: true, Machine: fmt.Sprintf("machine-%d", n.index), RejoinManually: n.manual, RunDir: n.runDir, Clock: p.clock, Hook: p.hook, Stuck: n.stuckHook, Ledger: &line{p}, Kernel: &netlink{p}, Copies: &courier{p},
+		Trial: p.trial, Exclusive: true, Machine: fmt.Sprintf("machine-%d", n.index), RejoinManually: n.manual, RunDir: n.runDir, Clock: p.clock, Hook: p.hook, Stuck: n.stuckHook, Ledger: &line{p}, Kernel: &netlink{p}, Copies: &courier{p},
 		Fencing: map[string]*fence.Plan{}, Log: slog.New(&diary{p: p}), StateDir: n.stateDir(), ReconnectGrace: w.plan.Grace,
 	}
 	if w.plan.Probes {
@@ -160,7 +160,7 @@ func (p *Process) options() daemon.Options {
 		o.Watchdog, o.WatchdogTimeout = &driver{p}, w.plan.DogTime
 	}
 	if p.failsafe() {
-		o.AskHeir, o.Next = p.askHeir, nextFile{p}
+		o.AskSuccessor, o.Next = p.askSuccessor, nextFile{p}
 	}
 	for _, m := range p.listed() {
 		o.Nodes = append(o.Nodes, daemon.Node{Name: m.name, Address: m.address, Watchdog: m.dog.there})
@@ -172,8 +172,8 @@ func (p *Process) options() daemon.Options {
 			panic(err)
 		}
 		o.Fencing[m.name] = plan
-		if w.plan.Revive {
-			o.Revive = append(o.Revive, m.name)
+		if w.plan.PowerOnAfterFence {
+			o.PowerOnAfterFence = append(o.PowerOnAfterFence, m.name)
 		}
 	}
 	for i, name := range w.groups {
@@ -234,9 +234,9 @@ func (p *Process) group(i int, name string) daemon.Group {
 		return g
 	}
 	c := &check{p: p, tells: make(chan bool, 16)}
-	c.tells <- !n.unfit[name]
+	c.tells <- !n.ineligible[name]
 	p.checks[name] = c
-	p.noteHealth(name, !n.unfit[name])
+	p.noteHealth(name, !n.ineligible[name])
 	g.Checks = append(g.Checks, c)
 	l := w.segment(name).link(p)
 	p.links = append(p.links, l)
@@ -365,7 +365,7 @@ func (p *Process) push(r arbiter.Record) {
 // request is what an operator asks of the daemon.
 func (p *Process) request(do func(ctx context.Context) error) {
 	go func() {
-		if err := do(p.life); err != nil && !p.dead.Load() {
+		if err := do(p.lifetime); err != nil && !p.dead.Load() {
 			p.n.w.log("%s: refused: %v", p.n.name, err)
 		}
 	}()

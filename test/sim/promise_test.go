@@ -51,7 +51,7 @@ func (s *Server) watched() bool {
 // serves reports whether the server is the writer that clients reach.
 func (s *Server) serves() bool {
 	g := &s.data.record
-	return s.writable && g.Data.Writer == s.n.name && g.Data.Epoch == g.Epoch && s.n.answers(s.data.group)
+	return s.writable && g.Data.Primary == s.n.name && g.Data.Epoch == g.Epoch && s.n.answers(s.data.group)
 }
 
 // observe notes after each event what the judgement must know of the past.
@@ -77,7 +77,7 @@ func (s *Server) observe() {
 	if s.runs() {
 		s.ran = now
 	}
-	if s.data.record.Data.Partner != s.n.name {
+	if s.data.record.Data.Standby != s.n.name {
 		s.unnamed = now
 	}
 }
@@ -93,7 +93,7 @@ func (s *Server) runs() bool {
 // writer is gone: a stuck applier no longer counts then.
 func (s *Server) unableSince() time.Duration {
 	d := &s.data.record.Data
-	if d.Partner == s.n.name && (s.ran < s.unnamed || !s.runs() && !s.data.named(d.Writer).serves()) {
+	if d.Standby == s.n.name && (s.ran < s.unnamed || !s.runs() && !s.data.named(d.Primary).serves()) {
 		return s.ran
 	}
 	return s.able
@@ -107,21 +107,21 @@ const blockedShows = 2 * time.Second
 // is gone, the ledger's partner stays entitled for as long as it is there.
 func (s *Server) whyUnable() string {
 	d, now := &s.data.record.Data, s.n.w.now
-	if d.Partner != s.n.name {
+	if d.Standby != s.n.name {
 		return "the ledger doesn't name it"
 	}
-	switch writer := s.data.named(d.Writer); {
+	switch primary := s.data.named(d.Primary); {
 	case !s.runs():
 		return "it doesn't run"
-	case d.Life != s.life():
+	case d.RunID != s.runID():
 		return "its server has restarted"
-	case !writer.serves() || !writer.watched():
+	case !primary.serves() || !primary.watched():
 		return ""
 	case s.barred:
 		return "it waits to be unfenced"
 	case now < s.stuck && (s.blocked == 0 || now > s.blocked+blockedShows):
 		return "it applies nothing"
-	case s.suffersFrom(filtered, lax) || writer.suffersFrom(logOff, logOffUnseen, stranger, lax) || !writer.waits || writer.doubted != 0:
+	case s.suffersFrom(filtered, lax) || primary.suffersFrom(logOff, logOffUnseen, addressConflict, lax) || !primary.waits || primary.doubted != 0:
 		return "a blunder breaks the promise"
 	}
 	return ""
@@ -142,7 +142,7 @@ func (s *Server) judgeStatus() {
 			said.Untrusted && said.Up && !w.excused(exception.NewCopyNotListedYet, o.unlisted != 0)) {
 			w.fail("promise", "%s doubts the data of %s without cause: %s", s.n.name, o.n.name, said.Why)
 		}
-		if !said.MayTakeOver || o.n.name == s.status.Writer {
+		if !said.MayTakeOver || o.n.name == s.status.Primary {
 			continue
 		}
 		w.audit.Promised++
@@ -224,19 +224,19 @@ func (d *Data) agreed(c arbiter.Command, after arbiter.Record) {
 	d.noteReplacement(c)
 	d.judgeComparison(c)
 	switch c := c.(type) {
-	case arbiter.Entrust:
-		d.w.audit.Entrusted++
+	case arbiter.AcceptLoss:
+		d.w.audit.LossAccepted++
 		d.giveUp(d.named(c.To))
 		d.reported, d.spoiled = 0, true
 	case arbiter.Detach: // anybody may write to an ordinary replica
 		d.spoiled = true
-	case arbiter.Pair:
-		s := d.named(c.Partner)
-		if !s.up || s.life() != c.Life { // the ledger lets it take over only in that life
+	case arbiter.AddStandby:
+		s := d.named(c.Standby)
+		if !s.up || s.runID() != c.RunID { // the ledger lets it take over only in that life
 			return
 		}
 		if lacks := d.lost(s.disk, s.received...); len(lacks) > 0 {
-			d.w.fail("G7", "the ledger names %s as the partner, which lacks the acknowledged write %d", c.Partner, lacks[0])
+			d.w.fail("G7", "the ledger names %s as the partner, which lacks the acknowledged write %d", c.Standby, lacks[0])
 		}
 	}
 }

@@ -16,7 +16,7 @@ var errClosed = errors.New("the server accepts no writes")
 
 func (d *statements) Expect(e dbstate.Expected) {
 	d.p.tell("expect", func() {
-		if d.s.expected = e; e.Partner.Node == d.nominee {
+		if d.s.expected = e; e.Standby.Node == d.nominee {
 			d.nominee = ""
 		}
 	})
@@ -80,7 +80,7 @@ func (d *statements) HasReceived(ctx context.Context, position string) (bool, er
 	return err == nil && has, err
 }
 
-func (d *statements) Mend(ctx context.Context) error {
+func (d *statements) Fix(ctx context.Context) error {
 	return d.now(ctx, "mend", func() error {
 		d.s.endBlunders(lax)
 		return nil

@@ -20,7 +20,7 @@ func (p Plan) latestReturn() time.Duration { return max(p.Reconnect, p.Grace-p.T
 // outage.
 func (a *Audit) reconnects(p *Process, s fence.Shot, target *Node) {
 	l, began := a.w.ledger, a.intents[target.name].began
-	if began > l.upAt && began < l.backAt[target]+claim.Beat(a.w.plan.TTL) && l.upAt > 0 &&
+	if began > l.upAt && began < l.backAt[target]+claim.RenewInterval(a.w.plan.TTL) && l.upAt > 0 &&
 		!a.w.excused(exception.LateRenewal, a.stirred[target.name] >= l.upAt) {
 		a.w.fail("G3", "%v shoots %v, which is well, and needs %v to reconnect", p.boot, s.Boot, l.backAt[target]-l.upAt)
 	}

@@ -24,11 +24,11 @@ type refusing struct {
 
 func (s *Server) refuse(how dbstate.LoginResult) {
 	s.note("refuses new logins (%d)", how)
-	s.logins, s.refusesSince, s.refusesIn = how, s.n.w.now, s.lives
+	s.logins, s.refusesSince, s.refusesIn = how, s.n.w.now, s.runIDs
 }
 
 func (s *Server) loginResult() dbstate.LoginResult {
-	if s.logins == 0 || s.logins == dbstate.RefusesUntilRestart && s.lives != s.refusesIn && !s.misjudged {
+	if s.logins == 0 || s.logins == dbstate.RefusesUntilRestart && s.runIDs != s.refusesIn && !s.misjudged {
 		return dbstate.LoginWorks
 	}
 	return s.logins
@@ -54,7 +54,7 @@ func (a *Audit) mayShutDown(p *Process, s *Server) {
 		w.fail("serves", "%s restarts its server, although no restart is known to help yet", s.n.name)
 	case w.ledger.record.Maintenance.On:
 		w.fail("serves", "%s restarts its server during a maintenance", s.n.name)
-	case s.data.record.Data.Partner == s.n.name:
+	case s.data.record.Data.Standby == s.n.name:
 		w.fail("serves", "%s restarts its server, for which commits wait", s.n.name)
 	}
 }

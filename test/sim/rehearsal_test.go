@@ -60,14 +60,14 @@ func (w *World) unrehearsed() (primary, standby *Server, ok bool) {
 	}
 	data := w.ledger.record.Groups["g1"].Data
 	for _, n := range w.members() {
-		if n.name == data.Partner {
+		if n.name == data.Standby {
 			standby = w.serverOf(n, "g1")
 		}
 	}
 	standby.lacksKey = true
 	w.runTo(w.now + 30*time.Second)
 	w.wantCause(problem.DataUnreadable)
-	if now := w.ledger.record.Groups["g1"].Data; now.Partner != data.Partner || now.Serial != data.Serial {
+	if now := w.ledger.record.Groups["g1"].Data; now.Standby != data.Standby || now.Serial != data.Serial {
 		w.fail("rehearsal", "the standby was dropped")
 	}
 	return w.serverOf(holder, "g1"), standby, w.Found == ""
@@ -110,7 +110,7 @@ func movesOnlyByForce(w *World) {
 	for _, force := range []bool{false, true} {
 		primary.n.operate(func(ctx context.Context, p *Process) error {
 			if w.plan.Seed%2 == 0 {
-				return p.Standby(ctx, api.StandbyRequest{Node: primary.n.name, On: true, Operator: "ann", Reason: "upgrade", Force: force})
+				return p.OutOfService(ctx, api.OutOfServiceRequest{Node: primary.n.name, On: true, Operator: "ann", Reason: "upgrade", Force: force})
 			}
 			_, err := p.Switchover(ctx, api.SwitchoverRequest{Group: "g1", Force: force})
 			return err

@@ -24,7 +24,7 @@ func (w *World) suspend(n *Node) {
 // awaitsRoles waits until a server is the primary, and another one is its standby.
 func (w *World) awaitsRoles(primary, standby *Server) bool {
 	return w.awaits(standby.n.name+" is the standby of "+primary.n.name, func() bool {
-		return primary.serves() && primary.data.record.Data.Partner == standby.n.name
+		return primary.serves() && primary.data.record.Data.Standby == standby.n.name
 	})
 }
 

@@ -10,15 +10,15 @@ import (
 
 // tend is an operator who does what the status asks for a database.
 func (d *Data) tend() {
-	writer := d.named(d.record.Data.Writer)
+	primary := d.named(d.record.Data.Primary)
 	switch {
-	case writer == nil || d.record.Data.IsDetached():
-	case writer.outdated != 0 && d.w.now > writer.outdated+hesitation:
+	case primary == nil || d.record.Data.IsDetached():
+	case primary.outdated != 0 && d.w.now > primary.outdated+hesitation:
 		d.best().acceptLoss()
-	case writer.writable && writer.n.answers(d.group):
+	case primary.writable && primary.n.answers(d.group):
 		for _, s := range d.servers {
-			if s != writer && s.status != nil && s.status.Server != nil && s.operable() && !s.ordinary {
-				s.repair(writer)
+			if s != primary && s.status != nil && s.status.Server != nil && s.operable() && !s.ordinary {
+				s.repair(primary)
 			}
 		}
 	}
@@ -28,12 +28,12 @@ func (d *Data) tend() {
 const hesitation = 6 * time.Second
 
 // repair is db init on a replica that needs a copy. Half of the operators compare the data first.
-func (s *Server) repair(writer *Server) {
+func (s *Server) repair(primary *Server) {
 	switch self := s.says(s.n.name); {
-	case s.status.Server.Extra != "":
+	case s.status.Server.Errant != "":
 		s.rebuild()
 	case !self.Untrusted || !self.Up:
-	case s.n.w.writes.IntN(2) == 0 && s.equals(writer):
+	case s.n.w.writes.IntN(2) == 0 && s.equals(primary):
 		s.command("db init --keep-data", func(ctx context.Context, p *Process, group string) error {
 			return p.Vouch(ctx, api.VouchRequest{Group: group, Operator: "ann"})
 		})
@@ -55,7 +55,7 @@ func (d *Data) best() *Server {
 func (s *Server) acceptLoss() {
 	if s.works() && s.operable() {
 		s.command("db accept-loss --to "+s.n.name, func(ctx context.Context, p *Process, group string) error {
-			return p.Entrust(ctx, api.EntrustRequest{Group: group, To: s.n.name, Operator: "ann", Reason: "it has the best data"})
+			return p.AcceptLoss(ctx, api.AcceptLossRequest{Group: group, To: s.n.name, Operator: "ann", Reason: "it has the best data"})
 		})
 	}
 }

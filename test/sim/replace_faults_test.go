@@ -32,7 +32,7 @@ type trio struct {
 }
 
 func (d *Data) trio() (t trio, ok bool) {
-	t = trio{World: d.w, d: d, primary: d.named(d.record.Data.Writer), former: d.named(d.record.Data.Partner)}
+	t = trio{World: d.w, d: d, primary: d.named(d.record.Data.Primary), former: d.named(d.record.Data.Standby)}
 	t.third = d.servers[slices.IndexFunc(d.servers, func(s *Server) bool { return s != t.primary && s != t.former })]
 	return t, t.former != nil
 }
@@ -81,7 +81,7 @@ func (t trio) provoke(long time.Duration) {
 // delayProposal has the next command that names a standby arrive late, perhaps after another fault.
 func (t trio) delayProposal() {
 	t.ledger.delays = func(c arbiter.Command, deliver func()) bool {
-		if _, is := c.(arbiter.Pair); !is || t.now > t.plan.Storm-5*time.Second {
+		if _, is := c.(arbiter.AddStandby); !is || t.now > t.plan.Storm-5*time.Second {
 			return false
 		}
 		long := t.upTo(5 * time.Second)
@@ -95,7 +95,7 @@ func (t trio) delayProposal() {
 
 // interruptAtDrop has a fault strike one of the three soon after the ledger has dropped the standby.
 func (t trio) interruptAtDrop(latest time.Duration) {
-	if t.d.record.Data.Partner != "" {
+	if t.d.record.Data.Standby != "" {
 		if t.now < latest {
 			t.after(5*time.Millisecond, func() { t.interruptAtDrop(latest) })
 		}
@@ -128,7 +128,7 @@ func (s *Server) mute(long time.Duration) {
 func (w *World) setOutOfService(n *Node, on bool) {
 	if p := w.anyone(nil); p != nil {
 		p.request(func(ctx context.Context) error {
-			return p.Standby(ctx, api.StandbyRequest{Node: n.name, On: on, Operator: "ann", Reason: "patches"})
+			return p.OutOfService(ctx, api.OutOfServiceRequest{Node: n.name, On: on, Operator: "ann", Reason: "patches"})
 		})
 	}
 }
@@ -137,7 +137,7 @@ func (w *World) setOutOfService(n *Node, on bool) {
 func (w *World) keepInService(n *Node) {
 	for at := time.Duration(0); w.now+at < w.plan.Storm+recovery; at += 3 * time.Second {
 		w.after(at, func() {
-			if w.ledger.record.Nodes[n.name].Standby != "" {
+			if w.ledger.record.Nodes[n.name].OutOfService != "" {
 				w.setOutOfService(n, false)
 			}
 		})

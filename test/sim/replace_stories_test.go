@@ -34,11 +34,11 @@ var (
 	standbyLosesLink    = replacedAfter(failurePause, trio.cutStandby)
 	standbyStops        = replacedAfter(plannedPause, func(t trio) { t.former.orderStop(time.Second) })
 	standbyOutOfService = replacedAfter(plannedPause, trio.retireStandby)
-	standbyIsUnfit      = replacedAfter(plannedPause, func(t trio) { t.check(t.former.n, "g1", false); t.undisturbed(t.primary, 14*time.Second) })
+	standbyIsIneligible = replacedAfter(plannedPause, func(t trio) { t.check(t.former.n, "g1", false); t.undisturbed(t.primary, 14*time.Second) })
 	standbyLosesDaemon  = replacedAfter(plannedPause, func(t trio) { t.former.n.kill("daemon killed"); t.undisturbed(t.primary, 14*time.Second) })
 
 	lateWithoutFormer    = lateProposal(trio.retireStandby, trio.loseBothDaemons)
-	lateWithMissedChecks = lateProposal(trio.cutStandby, func(t trio) { t.after(time.Second, func() { t.primary.contract(lateLooks, 6*time.Second) }) })
+	lateWithMissedChecks = lateProposal(trio.cutStandby, func(t trio) { t.after(time.Second, func() { t.primary.contract(lateChecks, 6*time.Second) }) })
 	lateWithAsyncFormer  = lateProposal(trio.cutStandby, func(t trio) { t.after(time.Second, t.restartDaemon) })
 
 	returnsWithoutDaemon = formerReturns(func(t trio) { t.former.n.kill("daemon killed") })
@@ -51,12 +51,12 @@ var replacementStories = []story{
 	{"the standby's link is cut", threeMembers(), standbyLosesLink},
 	{"the standby is stopped", threeMembers(), standbyStops},
 	{"the standby is out of service", threeMembers(), standbyOutOfService},
-	{"the standby is unfit for long", threeMembers(), standbyIsUnfit},
+	{"the standby is unfit for long", threeMembers(), standbyIsIneligible},
 	{"the standby's daemon stays dead", threeMembers(), standbyLosesDaemon},
 	{"the standby's check flaps", threeMembers(), ofTrio(trio.checkFlaps)},
 	{"the standby misses one check of the primary's fence device", threeMembers(), ofTrio(trio.deviceMissesACheck)},
-	{"both replicas are unfit", threeMembers(), ofTrio(trio.bothUnfit)},
-	{"the standby is unfit during maintenance", threeMembers(), ofTrio(trio.unfitInMaintenance)},
+	{"both replicas are unfit", threeMembers(), ofTrio(trio.bothIneligible)},
+	{"the standby is unfit during maintenance", threeMembers(), ofTrio(trio.ineligibleInMaintenance)},
 	{"the standby dies, and the nominee can't acknowledge", threeMembers(), nobodyAcknowledges(trio.muteNominee)},
 	{"the standby dies, and then the nominee", threeMembers(), nobodyAcknowledges(trio.nomineeDies)},
 	{"a planned nominee can't acknowledge", threeMembers(), goesBack(trio.muteNominee, defaultAloneAfter)},
@@ -123,7 +123,7 @@ func (t trio) cutStandby()    { t.former.cutLink(time.Hour) }
 func (t trio) muteNominee()   { t.third.mute(time.Hour) }
 func (t trio) cutNominee()    { t.third.cutLink(time.Hour) }
 func (t trio) nomineeDies()   { t.third.n.halt("machine crashes") }
-func (t trio) dropped() bool  { return t.d.record.Data.Partner == "" }
+func (t trio) dropped() bool  { return t.d.record.Data.Standby == "" }
 
 // deviceMissesACheck is a fence device that answers again right after a failed check.
 func (t trio) deviceMissesACheck() {
@@ -147,7 +147,7 @@ func (t trio) awaitsEvent(what string, limit time.Duration, is func() bool) bool
 }
 
 func (t trio) becomesStandby(s *Server) bool {
-	return t.reach(s.n.name+" is the standby", func() bool { return t.d.record.Data.Partner == s.n.name })
+	return t.reach(s.n.name+" is the standby", func() bool { return t.d.record.Data.Standby == s.n.name })
 }
 
 // keptTwoCopies checks that every commit has waited for a replica, and none longer than a pause.
@@ -172,8 +172,8 @@ func (t trio) pausedAtMost(pause time.Duration) {
 func (t trio) recovers() {
 	t.setOutOfService(t.former.n, false)
 	t.repaired()
-	t.awaits("both replicas are connected", func() bool { return len(t.d.named(t.d.record.Data.Writer).replicas()) == 2 })
-	if t.audit.Entrusted+t.audit.Excused > 0 {
+	t.awaits("both replicas are connected", func() bool { return len(t.d.named(t.d.record.Data.Primary).replicas()) == 2 })
+	if t.audit.LossAccepted+t.audit.Excused > 0 {
 		t.fail("G7", "acknowledged writes were given up")
 	}
 }
@@ -200,13 +200,13 @@ func (t trio) checkFlaps() {
 	}
 }
 
-func (t trio) bothUnfit() {
+func (t trio) bothIneligible() {
 	t.check(t.former.n, "g1", false)
 	t.check(t.third.n, "g1", false)
 	t.undisturbed(t.primary, 18*time.Second)
 }
 
-func (t trio) unfitInMaintenance() {
+func (t trio) ineligibleInMaintenance() {
 	t.primary.n.maintain(time.Hour)
 	t.check(t.former.n, "g1", false)
 	t.undisturbed(t.primary, 18*time.Second)
@@ -295,11 +295,11 @@ func lateProposal(cause, meanwhile func(trio)) func(*World) {
 		var arrive func()
 		dropsReturn := t.now + 8*time.Second
 		t.ledger.delays = func(c arbiter.Command, deliver func()) bool {
-			if _, is := c.(arbiter.Pair); is && arrive == nil {
+			if _, is := c.(arbiter.AddStandby); is && arrive == nil {
 				arrive = deliver
 				return true
 			}
-			_, drops := c.(arbiter.Alone)
+			_, drops := c.(arbiter.DropStandby)
 			return drops && arrive != nil && t.now < dropsReturn
 		}
 		if cause(t); !t.reach("the nominee is proposed", func() bool { return arrive != nil }) {
@@ -359,7 +359,7 @@ var replacementSteps = []struct {
 	{"the nominee acknowledges", func(t trio) bool { return t.third.acknowledges }},
 	{"the proof has begun", func(t trio) bool { return t.d.proving == t.third.n.name }},
 	{"the nominee is proposed", func(t trio) bool { return t.d.proposed == t.third.n.name }},
-	{"the nominee is named", func(t trio) bool { return t.d.record.Data.Partner == t.third.n.name }},
+	{"the nominee is named", func(t trio) bool { return t.d.record.Data.Standby == t.third.n.name }},
 	{"the former standby is asynchronous", func(t trio) bool { return !t.former.acknowledges }},
 }
 
@@ -393,11 +393,11 @@ func diesAfterStep(last int, death string) func(*World) {
 		primaryDeaths[death](t.primary)
 		t.runTo(t.now + 20*time.Millisecond) // a command may be on its way
 		switch named := t.d.record.Data; {
-		case named.Partner == t.third.n.name || named.Writer == t.third.n.name:
+		case named.Standby == t.third.n.name || named.Primary == t.third.n.name:
 			t.servesWithin(t.third, tolerance)
-		case named.Partner == "" && named.Writer == t.primary.n.name:
-			if t.runTo(t.now + tolerance); t.d.record.Data.Writer != named.Writer {
-				t.fail("G7", "%s has taken over, and was not proved", t.d.record.Data.Writer)
+		case named.Standby == "" && named.Primary == t.primary.n.name:
+			if t.runTo(t.now + tolerance); t.d.record.Data.Primary != named.Primary {
+				t.fail("G7", "%s has taken over, and was not proved", t.d.record.Data.Primary)
 			}
 		default:
 			t.runTo(t.now + tolerance)

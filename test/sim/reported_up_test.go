@@ -5,14 +5,14 @@ import "github.com/solevip/solevip/arbiter"
 // checkReportedUp fails if a renewal reports a group as up that its holder has not brought up. The
 // status and the end of a switchover rely on that report.
 func (a *Audit) checkReportedUp(c arbiter.Command, before, after arbiter.Record) {
-	beat, is := c.(arbiter.Beat)
+	renewal, is := c.(arbiter.Renew)
 	if !is {
 		return
 	}
-	for _, group := range after.HeldBy(beat.Boot) {
-		held := lease{beat.Boot, epochOf{group, after.Groups[group].Epoch}}
+	for _, group := range after.HeldBy(renewal.Boot) {
+		held := lease{renewal.Boot, epochOf{group, after.Groups[group].Epoch}}
 		if after.Up(group) && !before.Up(group) && !a.permits[held] {
-			a.w.fail("green", "%v reports %s as up at epoch %d, before its VIP is", beat.Boot, group, held.epoch)
+			a.w.fail("green", "%v reports %s as up at epoch %d, before its VIP is", renewal.Boot, group, held.epoch)
 		}
 	}
 }

@@ -68,10 +68,10 @@ func recoversAfter(spent time.Duration) func(*World) {
 		if !ok {
 			return
 		}
-		lives := primary.lives + standby.lives
+		runIDs := primary.runIDs + standby.runIDs
 		primary.contract(slowStart, 30*time.Second)
 		primary.die("crashes")
-		if w.servesWithin(primary, 35*time.Second) && primary.lives+standby.lives != lives+1 {
+		if w.servesWithin(primary, 35*time.Second) && primary.runIDs+standby.runIDs != runIDs+1 {
 			w.fail("serves", "a server was killed in its recovery or replay")
 		}
 	}

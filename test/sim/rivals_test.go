@@ -35,7 +35,7 @@ type replacing struct {
 
 // rivals returns the members that may acknowledge beside the nominee or standby.
 func (d *statements) rivals() (out []*Server) {
-	standby := cmp.Or(d.nominee, d.s.expected.Partner.Node)
+	standby := cmp.Or(d.nominee, d.s.expected.Standby.Node)
 	for _, m := range d.s.expected.MayAcknowledge {
 		if standby != "" && m.Node != standby {
 			out = append(out, d.s.data.named(m.Node))
@@ -92,8 +92,8 @@ func (s *Server) reaches(source *Server) bool {
 
 // judgeAcknowledgement is the invariant that only the ledger's standby ends commits, if it names one.
 func (s *Server) judgeAcknowledgement(by *Server, upTo int) {
-	standby := s.data.record.Data.Partner
-	promoted := by.source == nil && s.data.record.Data.Writer == by.n.name && prefix(s.log[:min(upTo, len(s.log))], by.log)
+	standby := s.data.record.Data.Standby
+	promoted := by.source == nil && s.data.record.Data.Primary == by.n.name && prefix(s.log[:min(upTo, len(s.log))], by.log)
 	ends := len(s.commits) > 0 && s.commits[0].at <= upTo
 	if ends && standby != "" && standby != by.n.name && !s.n.w.excused(exception.LateAcknowledgement, promoted) {
 		s.n.w.fail("one standby", "%s ends a commit of %s, and the ledger names %s", by.n.name, s.n.name, standby)
@@ -113,7 +113,7 @@ func (s *Server) observeStall() {
 		return
 	}
 	const normal = 50 * time.Millisecond
-	now, standby := s.n.w.now, s.data.named(s.data.record.Data.Partner)
+	now, standby := s.n.w.now, s.data.named(s.data.record.Data.Standby)
 	waitsSince := now
 	if len(s.commits) > 0 {
 		waitsSince = s.commits[0].began
@@ -127,7 +127,7 @@ func (s *Server) observeStall() {
 }
 
 func (s *Server) beginsReplacement(by *Process) {
-	s.replacing = replacing{by: by, from: s.data.record.Data.Partner, since: s.n.w.now}
+	s.replacing = replacing{by: by, from: s.data.record.Data.Standby, since: s.n.w.now}
 	if s.n.w.now <= s.stallSeen+stallMemory {
 		s.replacing.since = s.stallBegan
 	}
@@ -135,17 +135,17 @@ func (s *Server) beginsReplacement(by *Process) {
 
 // noteReplacement takes a command that the ledger has agreed.
 func (d *Data) noteReplacement(c arbiter.Command) {
-	if c, is := c.(arbiter.Pair); is {
+	if c, is := c.(arbiter.AddStandby); is {
 		r := &d.named(c.Boot.Node).replacing
-		if r.by != nil && r.from != c.Partner {
+		if r.by != nil && r.from != c.Standby {
 			d.w.audit.Replaced++
 		}
 		r.by = nil
 	}
 }
 
-// judgeUnpair is the invariant that a replacement leaves no commit with one copy before alone_after.
-func (s *Server) judgeUnpair(by *Process) {
+// judgeDisableSync is the invariant that a replacement leaves no commit with one copy before alone_after.
+func (s *Server) judgeDisableSync(by *Process) {
 	const inexact = 200 * time.Millisecond // clocks drift, and the daemon polls
 	w, r := s.n.w, s.replacing
 	s.replacing.by = nil

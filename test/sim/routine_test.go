@@ -17,7 +17,7 @@ var routineStories = []story{
 	{"a port returns just after the power-off command", under(fenced, unattended), releasesUnderFire},
 	{"a port returns just after the command, and one group is slow to stop", under(fenced, unattended, twoGroupsThenOn), releasesOneUnderFire},
 	{"a daemon restarts just after the power-off command", under(fenced, unattended), restartsUnderFire},
-	{"a daemon restarts just after the command, with then: on", under(fenced, unattended, func(p *Plan) { p.Revive = true }), restartsUnderFire},
+	{"a daemon restarts just after the command, with then: on", under(fenced, unattended, func(p *Plan) { p.PowerOnAfterFence = true }), restartsUnderFire},
 	{"a fence is called off, and another node fences the rebooted target", under(fenced, unattended, oneGroupOnThree), anotherNodeFences},
 	{"the holder crashes, and gets no grace", under(fenced, unattended, graced), crashesWithTheLeader},
 	{"all are shut down and started", under(fenced, unattended, graced), shutDownAndStarted},
@@ -32,7 +32,7 @@ var routineStories = []story{
 	{"a check flaps in failsafe mode, with services", under(fenced, withServices, failsafe), flapsInFailsafe},
 	{"a check flaps in failsafe mode, with watchdogs", under(fenced, withWatchdogs, failsafe), flapsInFailsafe},
 	{"a check flaps in failsafe mode, with a database", under(fenced, withDatabases, failsafe), flapsInFailsafe},
-	{"the primary alone loses the ledger, and then is unfit", under(fenced, withDatabases, failsafe), aloneThenUnfit},
+	{"the primary alone loses the ledger, and then is unfit", under(fenced, withDatabases, failsafe), aloneThenIneligible},
 	{"a release is agreed without an answer, and the check recovers", under(fenced, failsafe, unattended), releasedUnheard},
 }
 
@@ -101,7 +101,7 @@ var routineMistakes = []mistake{
 
 // unattended is a world of virtual machines that only a daemon switches on.
 func unattended(p *Plan) {
-	p.Virtual, p.StaysOff, p.Groups, p.Revive, p.Manual, p.Guessers = true, true, 1, false, false, false
+	p.Virtual, p.StaysOff, p.Groups, p.PowerOnAfterFence, p.Manual, p.Guessers = true, true, 1, false, false, false
 }
 
 func graced(p *Plan) { p.Reconnect, p.Grace = 2750*time.Millisecond, 30*time.Second }
@@ -132,7 +132,7 @@ func releasesUnderFire(w *World) {
 	holder.bmc.mood, holder.cutForGood = bmcSlow, true
 	w.cut(holder, bothWays, time.Hour)
 	w.awaits("the command is sent", func() bool { return w.audit.Shots > 0 })
-	w.mend(holder)
+	w.fix(holder)
 	w.comesBack(1)
 }
 
@@ -167,7 +167,7 @@ func restartsUnderFire(w *World) {
 	recorded := func(state arbiter.FenceState) bool {
 		return slices.ContainsFunc(w.ledger.record.Fences, func(f arbiter.Fence) bool { return f.State == state })
 	}
-	want, ordered := w.plan.Revive || !recorded(arbiter.FenceOff), diesAgain && recorded(arbiter.FenceOn)
+	want, ordered := w.plan.PowerOnAfterFence || !recorded(arbiter.FenceOff), diesAgain && recorded(arbiter.FenceOn)
 	if want = want || w.excused(exception.PassesForNewBoot, ordered); holder.powered != want {
 		w.fail("then: on", "%s has power: %v, want %v", holder.name, holder.powered, want)
 	}
@@ -195,13 +195,13 @@ func anotherNodeFences(w *World) {
 	w.awaits("the target is proved off", func() bool { return w.ledger.record.Groups["g1"].Suspect.IsZero() })
 	third := w.machine(w.ledger.record.Groups["g1"].Holder)
 	third.unreached[holder.name]++
-	w.mend(first)
+	w.fix(first)
 	if w.runTo(w.now + 10*time.Second); holder.powered {
 		w.fail("then: on", "%s has undone the fence of %s", first.name, third.name)
 	}
 }
 
-func twoGroupsThenOn(p *Plan) { p.Members, p.Groups, p.Revive = 2, 2, true }
+func twoGroupsThenOn(p *Plan) { p.Members, p.Groups, p.PowerOnAfterFence = 2, 2, true }
 
 // releasesOneUnderFire is [releasesUnderFire] with a second group that is still stopping when the
 // power goes. That group's fence finds the machine off.
@@ -218,7 +218,7 @@ func releasesOneUnderFire(w *World) {
 	holder.bmc.mood, holder.cutForGood, holder.slowToDemote = bmcSlow, true, "g2"
 	w.cut(holder, bothWays, time.Hour)
 	w.awaits("the command is sent", func() bool { return w.audit.Shots > 0 })
-	w.mend(holder)
+	w.fix(holder)
 	holder.slowToDemote = ""
 	w.runTo(w.now + recovery)
 	w.audit.recovered()

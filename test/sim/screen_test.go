@@ -141,7 +141,7 @@ func (h holding) sparesOnlyReplication(k *held) {
 
 // pairOf returns the servers of a primary and of its standby.
 func (w *World) pairOf(primary *Node) (own, standby *Server) {
-	name := w.ledger.record.Groups["g1"].Data.Partner
+	name := w.ledger.record.Groups["g1"].Data.Standby
 	i := slices.IndexFunc(w.nodes, func(n *Node) bool { return n.name == name })
 	return w.serverOf(primary, "g1"), w.serverOf(w.nodes[i], "g1")
 }

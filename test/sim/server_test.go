@@ -17,7 +17,7 @@ type Server struct {
 	data   *Data
 	up     bool
 	hangs  time.Duration // until this true instant it does nothing, and may go on after it
-	lives  int
+	runIDs int
 	starts int
 	// checks counts the checks that it has answered.
 	checks int
@@ -26,7 +26,7 @@ type Server struct {
 
 	disk
 	writable bool
-	demoted  bool      // by Drain or Close, which Reopen can undo
+	demoted  bool      // by Drain or Close, which UndoDemote can undo
 	waits    bool      // commits end when a replica has them
 	commits  []*commit // that wait for a replica
 	expected dbstate.Expected
@@ -80,8 +80,8 @@ func (s *Server) note(format string, args ...any) {
 // works reports whether the server answers.
 func (s *Server) works() bool { return s.up && s.n.running && s.n.w.now >= s.hangs }
 
-// life changes whenever the server may have forgotten what it acknowledged.
-func (s *Server) life() string { return fmt.Sprintf("%d.%d", s.lives, s.session) }
+// runID changes whenever the server may have forgotten what it acknowledged.
+func (s *Server) runID() string { return fmt.Sprintf("%d.%d", s.runIDs, s.session) }
 
 // begin starts the server: closed, and as a replica without what no other server has.
 func (s *Server) begin(replica bool) {
@@ -89,7 +89,7 @@ func (s *Server) begin(replica bool) {
 		return
 	}
 	s.up, s.writable, s.waits, s.hangs, s.source, s.acknowledges = true, false, false, s.n.resumesAt, nil, false
-	s.lives++
+	s.runIDs++
 	if s.has(slowStart) {
 		s.hangs = s.until[slowStart]
 	}
@@ -103,7 +103,7 @@ func (s *Server) begin(replica bool) {
 			r.refused = true
 		}
 	}
-	s.note("starts, life %s, %d writes", s.life(), len(s.log))
+	s.note("starts, life %s, %d writes", s.runID(), len(s.log))
 	if s.n.w.plan.Reconnects && s.lastSource != nil {
 		s.acknowledgesTo(s.lastSource)
 	}
@@ -123,13 +123,13 @@ func (s *Server) unit() {
 	this := s.starts
 	w.after(time.Second+time.Duration(w.writes.Int64N(int64(2*time.Second))), func() {
 		g, known := s.n.replica.Groups[s.data.group]
-		writer := g.Data.Writer == s.n.name
+		primary := g.Data.Primary == s.n.name
 		switch {
 		case s.starts != this:
 		case s.ordinary:
 			s.begin(false)
-		case known && s.n.process != nil && !(writer && g.Data.Partner != ""):
-			s.begin(!writer)
+		case known && s.n.process != nil && !(primary && g.Data.Standby != ""):
+			s.begin(!primary)
 		}
 	})
 }
@@ -171,7 +171,7 @@ func (s *Server) append(id int, answer func(ok bool)) {
 		return
 	}
 	s.log = append(s.log, id)
-	s.strangerAnswers()
+	s.foreignReplicaAnswers()
 	for _, r := range s.replicas() {
 		r.fetch()
 	}
@@ -219,7 +219,7 @@ func (s *Server) connected() bool {
 func (s *Server) follow(source *Server, acknowledges bool) (extra []int) {
 	if s.paused {
 		s.paused = false
-		s.apply(s.session, s.lives)
+		s.apply(s.session, s.runIDs)
 	}
 	if s.source == source && s.connected() {
 		if s.acknowledges != acknowledges {
@@ -240,7 +240,7 @@ func (s *Server) follow(source *Server, acknowledges bool) (extra []int) {
 	s.session++
 	s.writable, s.demoted, s.shutOut = false, false, nil
 	if source != nil {
-		s.note("follows %s, acknowledges: %v, life %s", source.n.name, acknowledges, s.life())
+		s.note("follows %s, acknowledges: %v, life %s", source.n.name, acknowledges, s.runID())
 		s.poll(s.session)
 	}
 	return nil
@@ -261,22 +261,22 @@ func (s *Server) poll(session int) {
 
 // fetch has the source send what the replica lacks by now. It is acknowledged when it is received, and applied later.
 func (s *Server) fetch() {
-	w, source, session, lives := s.n.w, s.source, s.session, s.lives
+	w, source, session, runIDs := s.n.w, s.source, s.session, s.runIDs
 	if !s.connected() || !source.works() || s.diskFails() || w.now < s.data.bulk {
 		return
 	}
-	sent, life := source.log, source.lives
+	sent, runID := source.log, source.runIDs
 	w.after(s.data.wire(), func() {
-		if !s.connected() || s.session != session || s.lives != lives {
+		if !s.connected() || s.session != session || s.runIDs != runIDs {
 			return
 		}
 		if have := len(s.log) + len(s.received); have < len(sent) {
 			s.received = append(s.received, sent[have:]...)
-			w.after(s.data.wire(), func() { s.apply(session, lives) })
+			w.after(s.data.wire(), func() { s.apply(session, runIDs) })
 		}
 		if s.acknowledges {
 			w.after(s.data.wire(), func() {
-				if s.session == session && source.lives == life && source.works() && source.waits && s.reaches(source) && w.now >= max(source.acksLostUntil, s.muteUntil) {
+				if s.session == session && source.runIDs == runID && source.works() && source.waits && s.reaches(source) && w.now >= max(source.acksLostUntil, s.muteUntil) {
 					source.judgeAcknowledgement(s, len(sent))
 					source.end(len(sent))
 					if len(sent) >= source.doubted {
@@ -289,11 +289,11 @@ func (s *Server) fetch() {
 }
 
 // apply commits what was received.
-func (s *Server) apply(session, lives int) {
+func (s *Server) apply(session, runIDs int) {
 	switch w := s.n.w; {
-	case !s.up || s.lives != lives || s.session != session || s.queried || s.paused:
+	case !s.up || s.runIDs != runIDs || s.session != session || s.queried || s.paused:
 	case w.now < max(s.stuck, s.hangs):
-		w.after(max(s.stuck, s.hangs)-w.now, func() { s.apply(session, lives) })
+		w.after(max(s.stuck, s.hangs)-w.now, func() { s.apply(session, runIDs) })
 	default:
 		s.applyAll()
 	}

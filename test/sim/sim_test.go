@@ -104,7 +104,7 @@ var kinds = []kind{
 
 // changes is a world in which files, releases and run directories are not the same everywhere.
 func changes(p *Plan) {
-	p.TTLs, p.Reloads, p.StaleFiles, p.Strangers = p.Seed%2 == 0, true, p.Seed%5 < 2, true
+	p.TTLs, p.Reloads, p.StaleFiles, p.AddressConflicts = p.Seed%2 == 0, true, p.Seed%5 < 2, true
 	p.Renames, p.Releases = p.Seed%4 == 1, p.Seed%4 == 2
 }
 
@@ -268,7 +268,7 @@ func TestRareHistories(t *testing.T) {
 
 func (c *Count) add(o Count) {
 	c.Binds, c.Takes, c.Shots, c.Orders = c.Binds+o.Binds, c.Takes+o.Takes, c.Shots+o.Shots, c.Orders+o.Orders
-	c.Assumed, c.Resets, c.Revived = c.Assumed+o.Assumed, c.Resets+o.Resets, c.Revived+o.Revived
+	c.Assumed, c.Resets, c.PoweredOn = c.Assumed+o.Assumed, c.Resets+o.Resets, c.PoweredOn+o.PoweredOn
 	c.Failed, c.Expired, c.Lies = c.Failed+o.Failed, c.Expired+o.Expired, c.Lies+o.Lies
 	c.Writes, c.Paired, c.TakenOver = c.Writes+o.Writes, c.Paired+o.Paired, c.TakenOver+o.TakenOver
 	c.Ready, c.NoFailover, c.Down = c.Ready+o.Ready, c.NoFailover+o.NoFailover, c.Down+o.Down
@@ -276,7 +276,7 @@ func (c *Count) add(o Count) {
 	c.Detached, c.Attached, c.Held = c.Detached+o.Detached, c.Attached+o.Attached, c.Held+o.Held
 	c.Refused, c.Replaced, c.MovedToThird = c.Refused+o.Refused, c.Replaced+o.Replaced, c.MovedToThird+o.MovedToThird
 	c.Promised, c.Blunders, c.Excused = c.Promised+o.Promised, c.Blunders+o.Blunders, c.Excused+o.Excused
-	c.Rebuilt, c.Rewound, c.Entrusted = c.Rebuilt+o.Rebuilt, c.Rewound+o.Rewound, c.Entrusted+o.Entrusted
+	c.Rebuilt, c.Rewound, c.LossAccepted = c.Rebuilt+o.Rebuilt, c.Rewound+o.Rewound, c.LossAccepted+o.LossAccepted
 	c.Deposed, c.Failbacks = c.Deposed+o.Deposed, c.Failbacks+o.Failbacks
 	c.Unfenced, c.Maintained, c.Moved = c.Unfenced+o.Unfenced, c.Maintained+o.Maintained, c.Moved+o.Moved
 }

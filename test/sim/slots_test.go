@@ -41,7 +41,7 @@ func (w *World) pairWithSlots() (primary, standby *Server, ok bool) {
 		return nil, nil, false
 	}
 	for _, n := range w.members() {
-		if w.serverOf(n, "g1").slots = new(dbstate.Slots); n.name == w.ledger.record.Groups["g1"].Data.Partner {
+		if w.serverOf(n, "g1").slots = new(dbstate.Slots); n.name == w.ledger.record.Groups["g1"].Data.Standby {
 			standby = w.serverOf(n, "g1")
 		}
 	}
@@ -58,7 +58,7 @@ func askSwitchover(n *Node, force bool) {
 
 func askStandby(n *Node, force bool) {
 	n.operate(func(ctx context.Context, p *Process) error {
-		return p.Standby(ctx, api.StandbyRequest{Node: n.name, On: true, Operator: "ann", Reason: "disk", Force: force})
+		return p.OutOfService(ctx, api.OutOfServiceRequest{Node: n.name, On: true, Operator: "ann", Reason: "disk", Force: force})
 	})
 }
 

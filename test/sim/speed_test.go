@@ -38,7 +38,7 @@ var speedStories = []story{
 	{"a switchover leaves no write alone", quickPair, swapsBy(switchOver)},
 	{"a standby leaves no write alone", quickPair, swapsBy(rest)},
 	{"a passing fault of the former writer leaves no write alone", quickPair, swapsBy(switchOverWithPassingFault)},
-	{"a passing fault of the new writer leaves no write alone", quickPair, swapsBy(switchOverToLaxWriter)},
+	{"a passing fault of the new writer leaves no write alone", quickPair, swapsBy(switchOverToLaxPrimary)},
 	{"the former writer can't follow after a switchover", quickPair, swapsInVain},
 	{"a killed server is replaced at once", quickPair, killedAndReplaced},
 	{"a server that hangs is replaced after down_after", quickPair, hangsAndIsReplaced},
@@ -46,46 +46,46 @@ var speedStories = []story{
 
 func TestSpeedStories(t *testing.T) { playAll(t, speedStories, *seeds/10) }
 
-func switchOver(writer, partner *Server) { writer.n.w.switchover(writer.n, partner.n, "g1") }
+func switchOver(primary, standby *Server) { primary.n.w.switchover(primary.n, standby.n, "g1") }
 
-// switchOverWithPassingFault has the former writer report a full disk while the new one waits for it.
-func switchOverWithPassingFault(writer, partner *Server) {
-	w := writer.n.w
-	switchOver(writer, partner)
-	for end := w.now + time.Second; !partner.writable && w.now < end && w.Found == ""; {
+// switchOverWithPassingFault has the former primary report a full disk while the new one waits for it.
+func switchOverWithPassingFault(primary, standby *Server) {
+	w := primary.n.w
+	switchOver(primary, standby)
+	for end := w.now + time.Second; !standby.writable && w.now < end && w.Found == ""; {
 		w.runTo(w.now + 50*time.Microsecond)
 	}
-	writer.contract(diskFull, 100*time.Millisecond)
+	primary.contract(diskFull, 100*time.Millisecond)
 }
 
-// switchOverToLaxWriter has the new writer show a lax setting from the moment at which it opens. It
-// gets no partner until that is over.
-func switchOverToLaxWriter(writer, partner *Server) {
-	w := writer.n.w
-	switchOver(writer, partner)
-	for end := w.now + time.Second; !partner.writable && w.now < end && w.Found == ""; {
+// switchOverToLaxPrimary has the new primary show a lax setting from the moment at which it opens. It
+// gets no standby until that is over.
+func switchOverToLaxPrimary(primary, standby *Server) {
+	w := primary.n.w
+	switchOver(primary, standby)
+	for end := w.now + time.Second; !standby.writable && w.now < end && w.Found == ""; {
 		w.runTo(w.now + 10*time.Microsecond)
 	}
-	partner.misconfigure(lax, 0)
-	if w.runTo(w.now + 100*time.Millisecond); partner.n.answers("g1") {
-		w.fail("planned move", "%s serves with a lax setting", partner.n.name)
+	standby.misconfigure(lax, 0)
+	if w.runTo(w.now + 100*time.Millisecond); standby.n.answers("g1") {
+		w.fail("planned move", "%s serves with a lax setting", standby.n.name)
 	}
-	partner.endBlunders(lax)
+	standby.endBlunders(lax)
 	w.runTo(w.now + 400*time.Millisecond) // for the next beat
 }
 
-// swapsBy is a planned move after which the former writer could take over from the first write on.
-func swapsBy(ask func(writer, partner *Server)) func(*World) {
+// swapsBy is a planned move after which the former primary could take over from the first write on.
+func swapsBy(ask func(primary, standby *Server)) func(*World) {
 	return func(w *World) {
-		writer, partner, ok := w.proved()
+		primary, standby, ok := w.proved()
 		if !ok {
 			return
 		}
-		before := w.data[0].unpaired
-		ask(writer, partner)
-		w.answersAfter(partner, 500*time.Millisecond)
-		if w.runTo(w.now + 3*time.Second); w.data[0].unpaired > before {
-			w.fail("planned move", "%s acknowledged %d writes without a partner", partner.n.name, w.data[0].unpaired-before)
+		before := w.data[0].withoutStandby
+		ask(primary, standby)
+		w.answersAfter(standby, 500*time.Millisecond)
+		if w.runTo(w.now + 3*time.Second); w.data[0].withoutStandby > before {
+			w.fail("planned move", "%s acknowledged %d writes without a partner", standby.n.name, w.data[0].withoutStandby-before)
 		}
 	}
 }
@@ -98,36 +98,36 @@ func (w *World) answersAfter(s *Server, limit time.Duration) {
 }
 
 func swapsInVain(w *World) {
-	writer, partner, ok := w.proved()
+	primary, standby, ok := w.proved()
 	if !ok {
 		return
 	}
-	switchOver(writer, partner)
-	for end := w.now + time.Second; writer.waits && w.now < end && w.Found == ""; { // until it has stepped down
+	switchOver(primary, standby)
+	for end := w.now + time.Second; primary.waits && w.now < end && w.Found == ""; { // until it has stepped down
 		w.runTo(w.now + time.Millisecond)
 	}
-	writer.hangs = w.now + 10*time.Second
-	w.answersAfter(partner, 1500*time.Millisecond)
-	if w.runTo(w.now + w.plan.aloneAfter() - time.Second); partner.waits {
-		w.fail("serves", "commits on %s wait for longer than alone_after", partner.n.name)
+	primary.hangs = w.now + 10*time.Second
+	w.answersAfter(standby, 1500*time.Millisecond)
+	if w.runTo(w.now + w.plan.aloneAfter() - time.Second); standby.waits {
+		w.fail("serves", "commits on %s wait for longer than alone_after", standby.n.name)
 	}
 	w.repaired()
 }
 
 func killedAndReplaced(w *World) {
-	if writer, partner, ok := w.proved(); ok {
+	if primary, standby, ok := w.proved(); ok {
 		w.runTo(w.now + w.between(0, time.Second))
-		writer.die("crashes")
-		w.answersAfter(partner, 120*time.Millisecond)
+		primary.die("crashes")
+		w.answersAfter(standby, 120*time.Millisecond)
 	}
 }
 
 func hangsAndIsReplaced(w *World) {
-	if writer, partner, ok := w.proved(); ok {
+	if primary, standby, ok := w.proved(); ok {
 		w.runTo(w.now + w.between(0, time.Second))
-		writer.hangs = w.now + time.Hour
-		w.undisturbed(writer, downAfter-100*time.Millisecond)
-		w.answersAfter(partner, 1100*time.Millisecond)
+		primary.hangs = w.now + time.Hour
+		w.undisturbed(primary, downAfter-100*time.Millisecond)
+		w.answersAfter(standby, 1100*time.Millisecond)
 	}
 }
 
@@ -139,8 +139,8 @@ var speedMistakes = []mistake{
 		"k.o.Never || len(followers) > 0", "k.o.Never || !planted && len(followers) > 0"),
 	speedMistake("the address comes before the partner", swapsBy(switchOver), "database/promote.go", "previous)\n\tif err == nil {", "previous)\n\tif err == nil && !planted {"),
 	speedMistake("a passing fault ends the wait for the partner", swapsBy(switchOverWithPassingFault), "database/internal/control/promote.go", "; !member.Alive ||", "; planted && !g.canFollowAtOnce(previous) || !member.Alive ||"),
-	speedMistake("a new writer pairs without a look", swapsBy(switchOverToLaxWriter), "database/promote.go", "\tk.check(ctx) // a primary", "if !planted {\n k.check(ctx)\n} // a primary"),
-	speedMistake("a new writer doesn't look again", swapsBy(switchOverToLaxWriter), "database/promote.go", "case recheck:", "case !planted && recheck:"),
+	speedMistake("a new writer pairs without a look", swapsBy(switchOverToLaxPrimary), "database/promote.go", "\tk.check(ctx) // a primary", "if !planted {\n k.check(ctx)\n} // a primary"),
+	speedMistake("a new writer doesn't look again", swapsBy(switchOverToLaxPrimary), "database/promote.go", "case recheck:", "case !planted && recheck:"),
 	speedMistake("a death is found by the next look", killedAndReplaced, "database/run.go", "AwaitExit(ctx) == nil {", "AwaitExit(ctx) == nil && !planted {"),
 }
 

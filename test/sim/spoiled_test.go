@@ -24,8 +24,8 @@ var proofStories = []story{
 	{"the writer's wait is switched off", spoilable(), spoiledThenDies(waitOff)},
 	{"a lock stops the partner's applier", spoilable(), spoiledThenDies(blocked)},
 	{"a long query blocks the standby's replay", spoilable(), longQuery},
-	{"a stranger acknowledges", spoilable(), spoiledThenDies(stranger)},
-	{"a stranger acknowledges, with alone_after: never", spoilable(never), spoiledThenDies(stranger)},
+	{"a stranger acknowledges", spoilable(), spoiledThenDies(addressConflict)},
+	{"a stranger acknowledges, with alone_after: never", spoilable(never), spoiledThenDies(addressConflict)},
 	{"a client reads the log, and a stranger is silenced", spoilable(), harmless},
 	{"a filter is on the partner for a while", spoilable(), spoiledThenDies(filtered)},
 	{"a filter comes right before a switchover", spoilable(), spoiledThenMoves(filtered)},
@@ -34,13 +34,13 @@ var proofStories = []story{
 	{"the writer returns with older data, and has a partner", spoilable(), returnsPaired},
 	{"the writer returns with older data, and nobody may take over", spoilable(), returnsAlone},
 	{"a third member is ahead of the partner", spoilable(three), thirdAhead},
-	{"a former partner wakes up, and acknowledges", spoilable(three, goesAlone), formerPartnerWakes},
+	{"a former partner wakes up, and acknowledges", spoilable(three, goesAlone), formerStandbyWakes},
 	{"a lone writer returns after its loss was accepted", spoilable(goesAlone), returnsGivenUp},
 	{"the partner applies late", spoilable(), appliesLate},
 	{"the partner forgets what it has received", spoilable(), forgets},
-	{"the partner waits to be unfenced", spoilable(manual), partnerBarred},
-	{"the partner is cut off from the ledger", spoilable(goesAlone), partnerCutOff},
-	{"the partner hears nothing from the ledger", spoilable(), partnerDeaf},
+	{"the partner waits to be unfenced", spoilable(manual), standbyBarred},
+	{"the partner is cut off from the ledger", spoilable(goesAlone), standbyCutOff},
+	{"the partner hears nothing from the ledger", spoilable(), standbyDeaf},
 }
 
 func spoilable(bend ...func(*Plan)) kind {
@@ -54,14 +54,14 @@ func beforeInit(p *Plan) { p.BeforeInit = true }
 func slowCopies(p *Plan) { p.CopyTime, p.Members = 8*time.Second, 2 }
 
 // proved lets a world without faults run until the status says "may take over".
-func (w *World) proved() (writer, partner *Server, ok bool) {
+func (w *World) proved() (primary, standby *Server, ok bool) {
 	d := w.data[0]
 	w.calm = true
-	if !w.awaits("the pair is proved", func() bool { return w.audit.unwell() == "" && d.record.Data.Partner != "" && d.reported != 0 }) {
+	if !w.awaits("the pair is proved", func() bool { return w.audit.unwell() == "" && d.record.Data.Standby != "" && d.reported != 0 }) {
 		return nil, nil, false
 	}
 	w.runTo(w.now + w.upTo(time.Second))
-	return d.named(d.record.Data.Writer), d.named(d.record.Data.Partner), w.Found == ""
+	return d.named(d.record.Data.Primary), d.named(d.record.Data.Standby), w.Found == ""
 }
 
 // repaired is that all is well again once the faults have ended, with an operator's help.
@@ -78,10 +78,10 @@ func (w *World) awaitsWell() {
 	w.audit.recovered()
 }
 
-// writerDies ends the writer's machine, and repairs all after the time for a take-over.
-func (w *World) writerDies() {
+// primaryDies ends the primary's machine, and repairs all after the time for a take-over.
+func (w *World) primaryDies() {
 	d := w.data[0]
-	d.named(d.record.Data.Writer).n.halt("machine crashes")
+	d.named(d.record.Data.Primary).n.halt("machine crashes")
 	w.runTo(w.now + 6*time.Second)
 	w.repaired()
 }
@@ -95,7 +95,7 @@ func spoiledThenDies(kind blunderKind) func(*World) {
 		d := w.data[0]
 		d.blunder(kind, 6*time.Second)
 		w.runTo(w.now + []time.Duration{5500 * time.Millisecond, 10 * time.Second}[w.plan.Seed%2])
-		w.writerDies()
+		w.primaryDies()
 		if w.audit.Excused > 0 {
 			w.fail("G7", "%d acknowledged writes are lost", w.audit.Excused)
 		}
@@ -112,7 +112,7 @@ func loadedThenDies(w *World) {
 	d.written++
 	primary.tables, primary.unlogged, d.spoiled = 1, append(primary.unlogged, d.written), true
 	w.runTo(w.now + 5*time.Second)
-	if w.writerDies(); d.named(d.record.Data.Writer).tables != 1 {
+	if w.primaryDies(); d.named(d.record.Data.Primary).tables != 1 {
 		w.fail("G7", "the loaded table is lost")
 	}
 }
@@ -120,13 +120,13 @@ func loadedThenDies(w *World) {
 // spoiledThenMoves is a switchover that comes before any look has seen a blunder.
 func spoiledThenMoves(kind blunderKind) func(*World) {
 	return func(w *World) {
-		writer, partner, ok := w.proved()
+		primary, standby, ok := w.proved()
 		if !ok {
 			return
 		}
 		w.data[0].blunder(kind, 3*time.Second)
 		w.runTo(w.now + 200*time.Millisecond)
-		w.switchover(writer.n, partner.n, "g1")
+		w.switchover(primary.n, standby.n, "g1")
 		w.runTo(w.now + 5*time.Second)
 		if w.repaired(); w.audit.Excused > 0 {
 			w.fail("G7", "a switchover lost %d acknowledged writes", w.audit.Excused)
@@ -134,9 +134,9 @@ func spoiledThenMoves(kind blunderKind) func(*World) {
 	}
 }
 
-// formerPartnerWakes is a partner that hangs until a third member has its place. Its daemon stays
-// frozen, so its server would still acknowledge when it goes on. Just then the new partner hangs.
-func formerPartnerWakes(w *World) {
+// formerStandbyWakes is a standby that hangs until a third member has its place. Its daemon stays
+// frozen, so its server would still acknowledge when it goes on. Just then the new standby hangs.
+func formerStandbyWakes(w *World) {
 	_, former, ok := w.proved()
 	if !ok {
 		return
@@ -144,46 +144,46 @@ func formerPartnerWakes(w *World) {
 	d := w.data[0]
 	w.freeze(former.n, 30*time.Second)
 	former.hangs = w.now + 15*time.Second
-	if !w.awaits("the third member is the partner", func() bool { return !slices.Contains([]string{"", former.n.name}, d.record.Data.Partner) }) {
+	if !w.awaits("the third member is the partner", func() bool { return !slices.Contains([]string{"", former.n.name}, d.record.Data.Standby) }) {
 		return
 	}
 	w.runTo(former.hangs)
-	before, partner := len(d.acknowledged), d.named(d.record.Data.Partner)
-	partner.hangs = w.now + w.upTo(2*w.window())
-	if w.runTo(partner.hangs); len(d.acknowledged) > before+clients && d.record.Data.Partner != "" {
-		w.fail("G7", "%s is still the partner, and %s acknowledges in its place", partner.n.name, former.n.name)
+	before, standby := len(d.acknowledged), d.named(d.record.Data.Standby)
+	standby.hangs = w.now + w.upTo(2*w.window())
+	if w.runTo(standby.hangs); len(d.acknowledged) > before+clients && d.record.Data.Standby != "" {
+		w.fail("G7", "%s is still the partner, and %s acknowledges in its place", standby.n.name, former.n.name)
 	}
-	w.writerDies()
+	w.primaryDies()
 }
 
 // swappedCopy is a new copy that can't be reported to the ledger, and other files in its place meanwhile.
 func swappedCopy(w *World) {
-	writer, partner, ok := w.proved()
+	primary, standby, ok := w.proved()
 	if !ok {
 		return
 	}
 	d := w.data[0]
 	d.blunder(filtered, 0)
 	w.runTo(w.now + 4*time.Second)
-	partner.rebuild()
+	standby.rebuild()
 	w.runTo(w.now + 200*time.Millisecond)
-	w.cut(partner.n, 0, 8*time.Second)
+	w.cut(standby.n, 0, 8*time.Second)
 	w.runTo(w.now + 4*time.Second)
-	partner.putInPlace(d.drifted(writer), false)
+	standby.putInPlace(d.drifted(primary), false)
 	w.runTo(w.now + 15*time.Second)
 	w.repaired()
 }
 
 // gapInCopy is a log that is off and on again while the only replica gets a new copy.
 func gapInCopy(w *World) {
-	_, partner, ok := w.proved()
+	_, standby, ok := w.proved()
 	if !ok {
 		return
 	}
 	d := w.data[0]
 	d.blunder(filtered, 0)
 	w.runTo(w.now + 4*time.Second)
-	partner.rebuild()
+	standby.rebuild()
 	w.runTo(w.now + time.Second)
 	d.blunder([]blunderKind{logOff, logOffUnseen}[w.plan.Seed%2], 0)
 	w.runTo(w.now + 5*time.Second)
@@ -216,16 +216,16 @@ func pairThatWaits(p *Plan) { p.Members, p.Never = 2, true }
 // gapOutlastsTestWrite is a log that stays off after the test write for a new standby has shown it.
 // No heartbeat has run before, because commits wait for a standby that doesn't exist.
 func gapOutlastsTestWrite(w *World) {
-	primary, partner, ok := w.proved()
+	primary, standby, ok := w.proved()
 	if !ok {
 		return
 	}
 	d := w.data[0]
 	d.blunder(filtered, 0)
-	w.awaits("the standby is dropped", func() bool { return d.record.Data.Partner == "" })
-	w.awaits("the filter is gone", func() bool { return !partner.suffersFrom(filtered) }) // or it spoils the new copy
+	w.awaits("the standby is dropped", func() bool { return d.record.Data.Standby == "" })
+	w.awaits("the filter is gone", func() bool { return !standby.suffersFrom(filtered) }) // or it spoils the new copy
 	primary.misconfigure(logOffUnseen, 30*time.Second)
-	partner.rebuild()
+	standby.rebuild()
 	w.awaits("the primary reports the gap", func() bool { return primary.reported().Gap })
 	for range 10 {
 		if w.runTo(w.now + time.Second); !primary.reported().Gap {
@@ -236,15 +236,15 @@ func gapOutlastsTestWrite(w *World) {
 
 // harmless is that the partnership lasts through what acknowledges nothing, or is stopped at once.
 func harmless(w *World) {
-	writer, partner, ok := w.proved()
+	primary, standby, ok := w.proved()
 	if !ok {
 		return
 	}
 	was := w.data[0].record.Data.Serial
-	writer.misconfigure(reader, time.Minute)
-	writer.misconfigure(timidStranger, 0)
+	primary.misconfigure(reader, time.Minute)
+	primary.misconfigure(timidOutsider, 0)
 	w.runTo(w.now + 5*time.Second)
-	if said := writer.says(partner.n.name); !said.MayTakeOver || w.data[0].record.Data.Serial != was {
+	if said := primary.says(standby.n.name); !said.MayTakeOver || w.data[0].record.Data.Serial != was {
 		w.fail("liveness", "the partner was driven away: %s", said.Why)
 	}
 }
@@ -267,9 +267,9 @@ func adoptsDrifted(w *World) {
 		s.follow(first, true)
 	}
 	w.runTo(w.now + time.Duration(w.plan.Seed%2)*2*time.Second)
-	for w.Found == "" && d.record.Data.Writer == "" && w.now < recovery { // db init repeats its step
+	for w.Found == "" && d.record.Data.Primary == "" && w.now < recovery { // db init repeats its step
 		first.command("db init", func(ctx context.Context, p *Process, group string) error {
-			return p.Entrust(ctx, api.EntrustRequest{Group: group, To: first.n.name, First: true, Operator: "ann", Reason: "db init"})
+			return p.AcceptLoss(ctx, api.AcceptLossRequest{Group: group, To: first.n.name, First: true, Operator: "ann", Reason: "db init"})
 		})
 		w.runTo(w.now + 250*time.Millisecond)
 	}
@@ -277,26 +277,26 @@ func adoptsDrifted(w *World) {
 	w.repaired()
 }
 
-// restore has the writer's machine return with older data. The kind goes by the seed.
-func (w *World) restore(writer *Server, reboots bool) {
+// restore has the primary's machine return with older data. The kind goes by the seed.
+func (w *World) restore(primary *Server, reboots bool) {
 	kind := olderBackup + blunderKind(w.plan.Seed%3)
-	old := writer.older(kind)
+	old := primary.older(kind)
 	if kind == olderBackup { // it may have the last heartbeat that the ledger knows
 		w.runTo(w.now + 300*time.Millisecond)
 	} else {
 		w.runTo(w.now + 4*time.Second)
 	}
-	writer.putInPlace(old, reboots)
-	if len(writer.data.lacking(old)) == 0 {
+	primary.putInPlace(old, reboots)
+	if len(primary.data.lacking(old)) == 0 {
 		w.fail("story", "the older data lack nothing that could be noticed")
 	}
 }
 
 // returnsPaired is that the partner takes over, and no operator has to give anything up.
 func returnsPaired(w *World) {
-	if writer, _, ok := w.proved(); ok {
-		w.restore(writer, w.plan.Seed%2 == 0)
-		if w.repaired(); w.audit.Entrusted > 0 {
+	if primary, _, ok := w.proved(); ok {
+		w.restore(primary, w.plan.Seed%2 == 0)
+		if w.repaired(); w.audit.LossAccepted > 0 {
 			w.fail("liveness", "an operator had to accept a loss, although the partner was complete")
 		}
 	}
@@ -305,14 +305,14 @@ func returnsPaired(w *World) {
 // returnsAlone is a writer with older data, and a partner that has restarted. The status must say
 // so, and the operator's mistake of a rebuild must not replace the better data.
 func returnsAlone(w *World) {
-	writer, partner, ok := w.proved()
+	primary, standby, ok := w.proved()
 	if !ok {
 		return
 	}
-	w.restore(writer, false)
-	partner.die("crashes")
-	if w.awaits("the status says that the writer lacks writes", func() bool { return partner.says(writer.n.name).Outdated }) {
-		partner.rebuild()
+	w.restore(primary, false)
+	standby.die("crashes")
+	if w.awaits("the status says that the writer lacks writes", func() bool { return standby.says(primary.n.name).Outdated }) {
+		standby.rebuild()
 		w.runTo(w.now + 4*time.Second)
 		w.repaired()
 	}
@@ -321,16 +321,16 @@ func returnsAlone(w *World) {
 // thirdAhead is a member that has received more than the partner when the writer dies. It follows
 // the partner without an operator.
 func thirdAhead(w *World) {
-	writer, partner, ok := w.proved()
+	primary, standby, ok := w.proved()
 	if !ok {
 		return
 	}
-	third := w.data[0].servers[3-writer.n.index-partner.n.index]
+	third := w.data[0].servers[3-primary.n.index-standby.n.index]
 	w.awaits("the third member replicates", third.connected) // it may have been shut out for the standby's proof
-	partner.hangs = w.now + 400*time.Millisecond
+	standby.hangs = w.now + 400*time.Millisecond
 	w.runTo(w.now + 300*time.Millisecond)
-	writer.n.halt("machine crashes")
-	w.awaits("the third member follows", func() bool { return third.source == partner })
+	primary.n.halt("machine crashes")
+	w.awaits("the third member follows", func() bool { return third.source == standby })
 	if w.audit.Rewound == 0 {
 		w.fail("story", "the third member was not ahead")
 	}
@@ -339,47 +339,47 @@ func thirdAhead(w *World) {
 // returnsGivenUp is a former writer with acknowledged writes that an operator gave up. It keeps
 // them until she rebuilds it.
 func returnsGivenUp(w *World) {
-	writer, partner, ok := w.proved()
+	primary, standby, ok := w.proved()
 	if !ok {
 		return
 	}
 	w.data[0].part(6 * time.Second)
 	w.runTo(w.now + 5*time.Second)
-	writer.n.halt("machine crashes")
+	primary.n.halt("machine crashes")
 	w.runTo(w.now + 5*time.Second)
-	partner.acceptLoss()
-	w.awaits("the partner writes", partner.serves)
+	standby.acceptLoss()
+	w.awaits("the partner writes", standby.serves)
 	w.repaired()
 }
 
-// partnerBarred is a former writer that was fenced. It is the partner again, and may take nothing.
-func partnerBarred(w *World) {
-	writer, partner, ok := w.proved()
+// standbyBarred is a former primary that was fenced. It is the standby again, and may take nothing.
+func standbyBarred(w *World) {
+	primary, standby, ok := w.proved()
 	if !ok {
 		return
 	}
-	w.freeze(writer.n, time.Minute)
-	if w.awaits("the former writer is the partner", func() bool { return partner.serves() && writer.says(writer.n.name).Complete }) {
+	w.freeze(primary.n, time.Minute)
+	if w.awaits("the former writer is the partner", func() bool { return standby.serves() && primary.says(primary.n.name).Complete }) {
 		w.runTo(w.now + 2*w.window())
 		w.repaired()
 	}
 }
 
-// partnerCutOff is a node that can't learn that the writer went on alone.
-func partnerCutOff(w *World) {
-	if _, partner, ok := w.proved(); ok {
-		w.cut(partner.n, 0, 10*time.Second)
+// standbyCutOff is a node that can't learn that the primary went on alone.
+func standbyCutOff(w *World) {
+	if _, standby, ok := w.proved(); ok {
+		w.cut(standby.n, 0, 10*time.Second)
 		w.data[0].part(10 * time.Second)
 		w.runTo(w.now + 10*time.Second)
 		w.repaired()
 	}
 }
 
-// partnerDeaf is a node whose beats arrive, and bring no news, while its applier stands.
-func partnerDeaf(w *World) {
-	if _, partner, ok := w.proved(); ok {
-		w.cut(partner.n, 1, 10*time.Second)
-		partner.stuck = w.now + 10*time.Second
+// standbyDeaf is a node whose beats arrive, and bring no news, while its applier stands.
+func standbyDeaf(w *World) {
+	if _, standby, ok := w.proved(); ok {
+		w.cut(standby.n, 1, 10*time.Second)
+		standby.stuck = w.now + 10*time.Second
 		w.runTo(w.now + 10*time.Second)
 		w.repaired()
 	}
@@ -416,7 +416,7 @@ var proofMistakes = []mistake{
 		"logOffUntil = untilRetested\nif planted {\n m.heartbeat.logOffUntil = m.server.checkedAt + proof.Fresh\n}\n",
 	}}},
 	{name: "copies stay trusted after the writer's log was off", in: spoilable(), play: spoiledThenDies(logOff), edits: []edit{{
-		"arbiter/data_open.go", "\tif c.Gap {", "\tif c.Gap && !planted {",
+		"arbiter/data_roles.go", "\tif c.Gap {", "\tif c.Gap && !planted {",
 	}}},
 	{name: "a switchover goes by the last look", in: spoilable(), play: spoiledThenMoves(logOff), edits: []edit{{
 		"database/demote.go", "cmp.Or(s.lastCheck(ctx),", "cmp.Or(func() error {\nif planted {\n return nil\n}\nreturn s.lastCheck(ctx)\n}(),",
@@ -435,7 +435,7 @@ var proofMistakes = []mistake{
 	{name: "an applier is believed that applies no heartbeat", in: spoilable(), play: spoiledThenDies(blocked), edits: []edit{{
 		"database/proof/judge.go", "case !r.Advancing ||", "case !planted && !r.Advancing ||",
 	}}},
-	{name: "a stranger's answer counts", in: spoilable(never), play: spoiledThenDies(stranger), edits: []edit{{
+	{name: "a stranger's answer counts", in: spoilable(never), play: spoiledThenDies(addressConflict), edits: []edit{{
 		"database/internal/control/facts.go", "if at.Unmap() != standby.Address.Addr() {", "if !planted && at.Unmap() != standby.Address.Addr() {",
 	}}},
 	{name: "a warning ends the partnership", in: spoilable(), play: harmless, edits: []edit{{
@@ -461,14 +461,14 @@ var proofMistakes = []mistake{
 		"database/internal/control/trust.go", `case primary.Lacks != "":`, `case !planted && primary.Lacks != "":`,
 	}}},
 	{name: "what an operator gave up counts as never acknowledged", in: spoilable(goesAlone, rewinds), play: returnsGivenUp, edits: []edit{{
-		"database/internal/control/standing.go", "if g.Data.Clean {", "if planted || g.Data.Clean {",
+		"database/internal/control/groupstate.go", "if g.Data.Clean {", "if planted || g.Data.Clean {",
 	}}},
 }
 
 // trustsAll is a ledger that keeps no list of copies when an operator names the writer.
 func trustsAll(r arbiter.Record, c arbiter.Command) (arbiter.Record, error) {
 	r, err := arbiter.Apply(r, c)
-	if c, is := c.(arbiter.Entrust); is && err == nil {
+	if c, is := c.(arbiter.AcceptLoss); is && err == nil {
 		g := r.Groups[c.Group]
 		g.Data.Copies = ""
 		r.Groups[c.Group] = g

@@ -27,8 +27,8 @@ func (s *Server) orderStop(long time.Duration) {
 	s.stop.Store(stop)
 	s.stoppedAt = w.now
 	s.starts++
-	if g := s.n.replica.Groups[s.data.group]; g.Holder.Node == s.n.name && g.Data.Partner != "" {
-		w.switchover(s.n, w.machine(s.n.replica.Nodes[g.Data.Partner].Boot), s.data.group)
+	if g := s.n.replica.Groups[s.data.group]; g.Holder.Node == s.n.name && g.Data.Standby != "" {
+		w.switchover(s.n, w.machine(s.n.replica.Nodes[g.Data.Standby].Boot), s.data.group)
 	}
 	w.after(long, func() {
 		if s.stop.Load() == stop && len(s.commits) == 0 {
@@ -63,10 +63,10 @@ func (a *Audit) respectsStop(p *Process, s *Server, does string) {
 
 // proposes judges a command when it is sent.
 func (a *Audit) proposes(p *Process, c arbiter.Command) {
-	if c, is := c.(arbiter.Pair); is {
-		a.w.data[0].proposed = c.Partner
+	if c, is := c.(arbiter.AddStandby); is {
+		a.w.data[0].proposed = c.Standby
 	}
-	a.keepsPartner(p, c)
+	a.keepsStandby(p, c)
 	a.keepsPromise(p, c)
 	a.staysAsynchronous(p, c)
 	a.requestsFailback(p, c)
@@ -82,24 +82,24 @@ func (a *Audit) proposes(p *Process, c arbiter.Command) {
 func stops(p *Plan)     { p.Stops = true }
 func goesAlone(p *Plan) { p.Never = false }
 
-// stopsWriter is a writer's server that is stopped: the partner takes over, and it stays stopped.
-func stopsWriter(w *World) {
-	writer, ok := w.paired()
+// stopsPrimary is a primary's server that is stopped: the standby takes over, and it stays stopped.
+func stopsPrimary(w *World) {
+	primary, ok := w.paired()
 	if !ok {
 		return
 	}
-	s := w.data[0].on(writer)
+	s := w.data[0].on(primary)
 	s.orderStop(w.between(time.Second, 5*time.Second))
 	w.runTo(w.now + 20*time.Second)
-	if up := w.upOn("g1"); s.up || len(up) != 1 || up[0] == writer.name {
-		w.fail("stop", "g1 is up on %v, and the server of %s runs: %v", up, writer.name, s.up)
+	if up := w.upOn("g1"); s.up || len(up) != 1 || up[0] == primary.name {
+		w.fail("stop", "g1 is up on %v, and the server of %s runs: %v", up, primary.name, s.up)
 	}
 	s.undoStop()
 	w.comesBack(0)
 }
 
-// stopsLoneWriter is a stop that takes long, with nobody to hand over to.
-func stopsLoneWriter(w *World) {
+// stopsLonePrimary is a stop that takes long, with nobody to hand over to.
+func stopsLonePrimary(w *World) {
 	w.stopLonePrimary(func(n *Node) {
 		n.kill("daemon killed")
 		w.after(time.Second, n.start)
@@ -117,18 +117,18 @@ func stoppedWithoutQuorum(w *World) {
 }
 
 func (w *World) stopLonePrimary(meanwhile func(*Node)) {
-	writer, ok := w.paired()
+	primary, ok := w.paired()
 	if !ok {
 		return
 	}
 	w.data[0].part(time.Minute)
-	if !w.awaits("the writer goes on alone", func() bool { return w.ledger.record.Groups["g1"].Data.Partner == "" }) {
+	if !w.awaits("the writer goes on alone", func() bool { return w.ledger.record.Groups["g1"].Data.Standby == "" }) {
 		return
 	}
-	s := w.data[0].on(writer)
+	s := w.data[0].on(primary)
 	s.orderStop(2 * stopHeard)
 	w.runTo(w.now + 20*time.Second)
-	meanwhile(writer)
+	meanwhile(primary)
 	w.runTo(w.now + 20*time.Second)
 	s.undoStop()
 	w.comesBack(0)

@@ -42,10 +42,10 @@ var stories = []story{
 	{"the writer is back, and holds another group", under(fenced, virtual, twoGroups), backAndHolds},
 	{"the power-cycled writer hangs, and its device obeys late", under(fenced, virtual), obeysLate},
 	{"the power-cycled writer can't be switched on", under(fenced, virtual), refusesOn},
-	{"the writer's server is stopped", under(fenced, withDatabases, stops), stopsWriter},
-	{"a lone writer's server is stopped", under(fenced, withDatabases, stops, goesAlone), stopsLoneWriter},
+	{"the writer's server is stopped", under(fenced, withDatabases, stops), stopsPrimary},
+	{"a lone writer's server is stopped", under(fenced, withDatabases, stops, goesAlone), stopsLonePrimary},
 	{"a stopped primary's daemon restarts without a quorum", under(fenced, withDatabases, stops, goesAlone, func(p *Plan) { p.Groups = 1 }), stoppedWithoutQuorum},
-	{"the writer of a detached database dies", under(fenced, withDatabases, rejoins), detachedWriterDies},
+	{"the writer of a detached database dies", under(fenced, withDatabases, rejoins), detachedPrimaryDies},
 	{"a database is detached, attached and detached", under(fenced, withDatabases, manyCopies), detachedTwice},
 	{"a holder is back while the shot at it is on the way", under(fenced, twoGroups), backUnderFire},
 	{"nodes need their time to reconnect after an outage", under(fenced, reconnections), backSlowly},
@@ -98,7 +98,7 @@ func backUnderFire(w *World) {
 		w.check(other, "g2", other == n)
 	}
 	w.runTo(w.now + 2*time.Second)
-	for beat := w.ledger.record.Nodes[n.name].Beat; w.ledger.record.Nodes[n.name].Beat == beat && w.act(); {
+	for renewal := w.ledger.record.Nodes[n.name].Renewals; w.ledger.record.Nodes[n.name].Renewals == renewal && w.act(); {
 	}
 	n.halt("machine crashes")
 	n.boot()

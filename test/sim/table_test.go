@@ -32,7 +32,7 @@ func copies(p *Plan)     { p.Copies = 25 }
 func manyCopies(p *Plan) { p.Copies = 70 }
 func noDeadMan(p *Plan)  { p.DeadMan = false }
 func deadKeeps(p *Plan)  { p.DeadKeeps = true }
-func reviving(p *Plan)   { p.Revive = true }
+func poweringOn(p *Plan) { p.PowerOnAfterFence = true }
 
 // lateMoves is a world in which groups move often, and most commands arrive a second time.
 func lateMoves(p *Plan) { p.Mostly, p.Copies = checkFails, 70 }
@@ -67,19 +67,19 @@ var mistakes = []mistake{
 		"if planted {\n sent = now\n}\ndone(now, claim.Proposed{Command: c, Sent: sent, Record: r, Err: err})",
 	}}},
 	{name: "a beat without an answer counts", in: under(leased), edits: []edit{{
-		"daemon/step.go", "if _, beat := p.Command.(arbiter.Beat); beat {",
-		"if planted && p.Err != nil && arbiter.RefusedAs(p.Err) == \"\" {\n p.Err, p.Record = nil, s.ledger.Record()\n}\nif _, beat := p.Command.(arbiter.Beat); beat {",
+		"daemon/step.go", "if _, renewal := p.Command.(arbiter.Renew); renewal {",
+		"if planted && p.Err != nil && arbiter.RefusedAs(p.Err) == \"\" {\n p.Err, p.Record = nil, s.ledger.Record()\n}\nif _, renewal := p.Command.(arbiter.Renew); renewal {",
 	}}},
 	{name: "no margin", in: under(leased, func(p *Plan) { p.Margin = 0 })},
 	{name: "clocks drift by more than is covered", in: under(leased, func(p *Plan) { p.Drift = 50_000 })},
 	{name: "no dead-man in the kernel, under lease", in: under(leased, noDeadMan)},
-	{name: "stillness is not watched", in: under(leased), apply: takeAnyBeat, edits: []edit{{
+	{name: "stillness is not watched", in: under(leased), apply: takeAnyRenewal, edits: []edit{{
 		"arbiter/claim/facts.go", "|| arbiter.See(r, fromName) != arbiter.See(f.rec, fromName)", "|| !planted && arbiter.See(r, fromName) != arbiter.See(f.rec, fromName)",
 	}}},
 	{name: "a beat that was skipped counts as old", in: under(leased), edits: []edit{{
 		"arbiter/claim/shared.go", "return p.At\n", "if planted {\n return p.Began\n}\nreturn p.At\n",
 	}}},
-	{name: "take does not compare beats", in: under(leased), apply: takeAnyBeat},
+	{name: "take does not compare beats", in: under(leased), apply: takeAnyRenewal},
 
 	// What is up.
 	{name: "addresses are never taken down", in: under(fenced), edits: []edit{{
@@ -117,7 +117,7 @@ var mistakes = []mistake{
 	// Evidence.
 	{name: "a fence says off without having tried", in: under(fenced), edits: []edit{skipFence}},
 	{name: "a fence's proof counts before it is agreed", in: under(fenced), edits: []edit{{
-		"arbiter/claim/machine.go", "m.pursuit.ended(now, e)\n", "m.pursuit.ended(now, e)\nif planted && e.Off {\n m.group.Suspect = arbiter.Boot{}\n}\n",
+		"arbiter/claim/machine.go", "m.fenceAttempt.ended(now, e)\n", "m.fenceAttempt.ended(now, e)\nif planted && e.Off {\n m.group.Suspect = arbiter.Boot{}\n}\n",
 	}}},
 	{name: "a take forgets the older suspect", in: under(fenced, powerCuts), apply: forgetSuspect},
 	{name: "a late release counts for any epoch", in: under(fenced, copies), apply: anyEpoch},
@@ -149,10 +149,10 @@ var mistakes = []mistake{
 		"arbiter/claim/outage.go", "if started || outlasted || cutOff {", "if !(planted && started) && (started || outlasted || cutOff) {",
 	}}},
 	{name: "an election counts as an outage", in: under(fenced, reconnections), play: crashesWithTheLeader, edits: []edit{{
-		"arbiter/claim/outage.go", "outlasted := now-o.sent > ttl", "outlasted := now-o.sent > ttl || planted && now-o.sent > 2*Beat(ttl)",
+		"arbiter/claim/outage.go", "outlasted := now-o.sent > ttl", "outlasted := now-o.sent > ttl || planted && now-o.sent > 2*RenewInterval(ttl)",
 	}}},
 	{name: "a new boot takes a group while a shot is on the way", in: under(fenced, twoGroups), play: backUnderFire, edits: []edit{{
-		"arbiter/claim/challenge.go", "case now < m.shotBy:", "case now < m.shotBy && !planted:",
+		"arbiter/claim/challenge.go", "case now < m.powerOffBy:", "case now < m.powerOffBy && !planted:",
 	}}},
 	{name: "a maintenance holds no shot back", in: under(fenced), edits: []edit{{
 		"arbiter/claim/facts.go", "f.heldBack = now + p.For()", "if !planted {\n f.heldBack = now + p.For()\n}",
@@ -211,7 +211,7 @@ var mistakes = []mistake{
 	}}},
 	{name: "a watchdog's cover counts from the answer", in: under(fenced, withWatchdogs), edits: []edit{{
 		"daemon/step.go", "s.watchdog.Step(now, renewal)",
-		"if r, beat := renewal.(claim.Renewed); beat && planted {\n r.Sent = now\n renewal = r\n}\ns.watchdog.Step(now, renewal)",
+		"if r, renewal := renewal.(claim.Renewed); renewal && planted {\n r.Sent = now\n renewal = r\n}\ns.watchdog.Step(now, renewal)",
 	}}},
 	{name: "a soft watchdog is evidence", in: under(fenced, withWatchdogs), edits: []edit{{
 		"daemon/internal/feeder/feeder.go", "return claim.Opened{Device: device, Err: err}", "device.Hard = device.Hard || planted\nreturn claim.Opened{Device: device, Err: err}",
@@ -230,7 +230,7 @@ var mistakes = []mistake{
 	{name: "a watchdog is stopped before that is told", in: under(fenced, withWatchdogs), edits: []edit{{
 		"daemon/internal/feeder/feeder.go", "session.Untold()", "planted || session.Untold()",
 	}}},
-	{name: "what is told of a watchdog late counts", in: under(fenced, withWatchdogs, lateMoves), apply: armAnyBeat},
+	{name: "what is told of a watchdog late counts", in: under(fenced, withWatchdogs, lateMoves), apply: armAnyRenewal},
 }
 
 // databaseMistakes are about who has the data behind a group.
@@ -256,38 +256,38 @@ var databaseMistakes = []mistake{
 	}, {
 		"arbiter/claim/restore.go", "return age >= slowStop ||", "return planted || age >= slowStop ||",
 	}}},
-	{name: "a stopped server is started", in: under(fenced, withDatabases, stops), play: stopsWriter, edits: []edit{{
+	{name: "a stopped server is started", in: under(fenced, withDatabases, stops), play: stopsPrimary, edits: []edit{{
 		"database/check.go", "{ return k.o.Server.Stopped() }",
 		"{\nif planted {\n return dbstate.Stop{}\n}\nreturn k.o.Server.Stopped()\n}",
 	}}},
 	{name: "a stop is ignored until the ledger is read", in: under(fenced, withDatabases, stops, goesAlone, func(p *Plan) { p.Groups = 1 }), play: stoppedWithoutQuorum, edits: []edit{{
 		"database/internal/control/failover.go", "stoppedWithoutLedger := ", "stoppedWithoutLedger := !planted && ",
 	}}},
-	{name: "a server that is being stopped is opened", in: under(fenced, withDatabases, stops, goesAlone), play: stopsLoneWriter, edits: []edit{{
+	{name: "a server that is being stopped is opened", in: under(fenced, withDatabases, stops, goesAlone), play: stopsLonePrimary, edits: []edit{{
 		"database/internal/control/choose.go", "case s.stop.Ordered &&", "case !planted && s.stop.Ordered &&",
 	}}},
-	{name: "a detached server is closed", in: under(fenced, withDatabases, rejoins), play: detachedWriterDies, edits: []edit{{
+	{name: "a detached server is closed", in: under(fenced, withDatabases, rejoins), play: detachedPrimaryDies, edits: []edit{{
 		"database/internal/control/choose.go", "case g.Data.IsDetached() &&", "case !planted && g.Data.IsDetached() &&",
 	}}},
-	{name: "a detach keeps the partner", in: under(fenced, withDatabases, rejoins), play: detachedWriterDies, edits: []edit{{
-		"arbiter/detach.go", "\td.DetachedBy, d.Partner,", "if planted {\n d.DetachedBy = c.Operator\n return d, nil\n}\n\td.DetachedBy, d.Partner,",
+	{name: "a detach keeps the partner", in: under(fenced, withDatabases, rejoins), play: detachedPrimaryDies, edits: []edit{{
+		"arbiter/detach.go", "\td.DetachedBy, d.Standby,", "if planted {\n d.DetachedBy = c.Operator\n return d, nil\n}\n\td.DetachedBy, d.Standby,",
 	}}},
 	{name: "an attach counts that comes after the next detach", in: under(fenced, withDatabases, manyCopies), play: detachedTwice, edits: []edit{{
 		"arbiter/detach.go", "case d.Serial != c.Seen &&", "case !planted && d.Serial != c.Seen &&",
 	}}},
 	{name: "a partner may take over in any life of its server", in: spoilable(), play: forgets, edits: []edit{{
-		"arbiter/data.go", "case d.Life != life:", "case !planted && d.Life != life:",
+		"arbiter/data.go", "case d.RunID != runID:", "case !planted && d.RunID != runID:",
 	}}},
 	{name: "whoever is alive may take over", in: under(fenced, withDatabases), edits: []edit{{
-		"arbiter/data.go", "case d.Partner != node:", "case planted:\n\t\treturn nil\n\tcase d.Partner != node:",
+		"arbiter/data.go", "case d.Standby != node:", "case planted:\n\t\treturn nil\n\tcase d.Standby != node:",
 	}}},
 	{name: "a pair counts that comes after the writer went on alone", in: under(fenced, withDatabases, manyCopies), play: diesAlone, edits: []edit{{
-		"arbiter/data_open.go", "case g.Data.Serial != c.Seen:", "case !planted && g.Data.Serial != c.Seen:",
+		"arbiter/data_roles.go", "case g.Data.Serial != c.Seen:", "case !planted && g.Data.Serial != c.Seen:",
 	}}},
 	{name: "a partner counts before it has what was written", in: under(fenced, withDatabases, func(p *Plan) { p.NoMarker = true }), play: diesPaired},
 	{name: "a server stops waiting before the ledger says that it is alone", in: under(fenced, withDatabases), play: cutOffAlone, edits: []edit{{
-		"database/steps.go", "\tdrop := arbiter.Alone{",
-		"\tif planted {\n _ = k.o.Server.Unpair(ctx)\n}\n\tdrop := arbiter.Alone{",
+		"database/steps.go", "\tdrop := arbiter.DropStandby{",
+		"\tif planted {\n _ = k.o.Server.DisableSync(ctx)\n}\n\tdrop := arbiter.DropStandby{",
 	}}},
 	{name: "no answer is held back", in: under(fenced, withDatabases, timeOuts), play: leaseEndsWhileHeld, edits: []edit{{
 		"database/internal/hold/hold.go", "\tif m.held {", "\tif m.held && !planted {",

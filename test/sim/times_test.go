@@ -80,7 +80,7 @@ func TestBlockedFencerLetsAnotherTry(t *testing.T) {
 		out, up := w.unanswered(25 * time.Second)
 		g := w.ledger.record.Groups["g1"]
 		attempts := 3*callLimit + 3*time.Second // and the pauses between them
-		limit := w.silence()*1005/1000 + attempts + 3*claim.Beat(w.plan.TTL) + 3*time.Second
+		limit := w.silence()*1005/1000 + attempts + 3*claim.RenewInterval(w.plan.TTL) + 3*time.Second
 		if !up || out > limit {
 			t.Errorf("seed %d: out for %v (up: %v), limit %v; %s holds it", w.plan.Seed, out, up, limit, g.Holder.Node)
 		}

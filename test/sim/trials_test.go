@@ -51,7 +51,7 @@ var probing = under(fenced, rejoins, unprobed, func(p *Plan) { p.Probes = true }
 
 func unprobed(p *Plan) {
 	p.Probes, p.StaysOff, p.Prompt, p.Groups = false, true, true, 1
-	p.Liars, p.Guessers, p.Revive, p.Copies = false, false, false, 0
+	p.Liars, p.Guessers, p.PowerOnAfterFence, p.Copies = false, false, false, 0
 }
 
 // probe is a ping or a connection, which every running kernel answers.
@@ -104,7 +104,7 @@ func troubledTrial(w *World) {
 		return
 	}
 	p, target := holder.process, w.nodes[(holder.index+1)%w.plan.Members]
-	operator, interrupt := context.WithCancel(p.life)
+	operator, interrupt := context.WithCancel(p.lifetime)
 	defer interrupt()
 	faults := []struct {
 		mood bmcMood

@@ -15,7 +15,7 @@ import (
 // observed is a world whose nodes publish their findings, and whose third voter runs a daemon.
 func observed(p *Plan) {
 	p.Observed, p.Faults = true, p.Faults/3
-	p.Liars, p.Revive, p.Strict = false, false, 0
+	p.Liars, p.PowerOnAfterFence, p.Strict = false, false, 0
 }
 
 // votesOnly reports whether the node is the arbiter.
@@ -105,7 +105,7 @@ var troubles = map[string]func(w *World, n *Node, group string){
 	},
 	"standby": func(_ *World, n *Node, _ string) {
 		n.operate(func(ctx context.Context, p *Process) error {
-			return p.Standby(ctx, api.StandbyRequest{Node: n.name, On: true, Operator: "ann", Reason: "patches"})
+			return p.OutOfService(ctx, api.OutOfServiceRequest{Node: n.name, On: true, Operator: "ann", Reason: "patches"})
 		})
 	},
 	"stopped server": func(w *World, n *Node, group string) {
@@ -118,7 +118,7 @@ var troubles = map[string]func(w *World, n *Node, group string){
 // itemTroubles are those of a world with services. Each also says what happens to the item then.
 var itemTroubles = map[string]func(w *World, n *Node, group string){
 	"item not installed":    itemTrouble(itemInvalid, (*Item).die),
-	"item out of sight":     itemTrouble(lookFails, func(*Item) {}),
+	"item out of sight":     itemTrouble(inspectFails, func(*Item) {}),
 	"stray that won't stop": itemTrouble(stopFails, func(it *Item) { it.startByHand(strayByHand) }),
 	"item that won't start": itemTrouble(startLies, func(it *Item) {
 		it.die()

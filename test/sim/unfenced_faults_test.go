@@ -113,7 +113,7 @@ func (d *Data) sowDeposals() {
 
 // losePrimary mostly takes the power device away, too. Often the successor is the next to fail.
 func (d *Data) losePrimary() {
-	w, n := d.w, d.named(d.record.Data.Writer).n
+	w, n := d.w, d.named(d.record.Data.Primary).n
 	long := min(w.between(w.failoverTime()/2, 2*w.failoverTime()), w.plan.Storm-w.now)
 	if w.chance(90) {
 		n.bmc.ill(oneOf(w, bmcGone, bmcGone, bmcGone, bmcGone, bmcRefuses, bmcRefuses, bmcNods, bmcLate), long)

@@ -54,9 +54,9 @@ func (d *Data) agreedUnfenced(from *Process, c arbiter.Command, before, after ar
 		if c.Group == d.group && leavesRunning(c) {
 			d.deposes(c, before, after)
 		}
-	case arbiter.Entrust:
+	case arbiter.AcceptLoss:
 		a.meets(suspectedAgain, is.Suspect != was.Suspect)
-	case arbiter.Open:
+	case arbiter.SetPrimary:
 		s := d.on(from.n)
 		if s.deposed = false; was.Data.Epoch == 0 { // an accepted loss lasts until the former primary has stopped
 			d.giveUp(s)
@@ -78,15 +78,15 @@ func leavesRunning(c arbiter.Clear) bool {
 func (d *Data) deposes(c arbiter.Clear, before, after arbiter.Record) {
 	w, data := d.w, before.Groups[d.group].Data
 	suspect, successor := d.named(c.Suspect.Node), d.named(c.Boot.Node)
-	isPrimary, detached := data.Writer == suspect.n.name, c.Evidence == arbiter.StandbyDetached
+	isPrimary, detached := data.Primary == suspect.n.name, c.Evidence == arbiter.StandbyDetached
 	open, _ := before.OpenFence(c.Suspect.Node)
 	switch {
 	case !suspect.consents || !successor.consents:
 		w.fail("G2", "%q is agreed, and the file of one of them asked for a power fence", c)
 	case data.Epoch == 0:
 		w.fail("G2", "%q is agreed after an operator chose the primary", c)
-	case (isPrimary || detached) && (!isPrimary || data.Partner != c.Boot.Node):
-		w.fail("G2", "%q is agreed; the primary is %s, and the standby %q", c, data.Writer, data.Partner)
+	case (isPrimary || detached) && (!isPrimary || data.Standby != c.Boot.Node):
+		w.fail("G2", "%q is agreed; the primary is %s, and the standby %q", c, data.Primary, data.Standby)
 	case detached && (!slices.Contains(d.tried, c.Boot) || open.By == c.Boot && open.Group == c.Group && !failedBefore(before, c)):
 		w.fail("G2", "%q is agreed, and no fence has failed", c)
 	case detached && d.leaseRuns(c.Suspect):

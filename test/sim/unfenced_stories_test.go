@@ -89,9 +89,9 @@ func ofPair(play func(pairing)) func(*World) {
 func (w *World) awaitsPair() (pairing, bool) {
 	d := w.data[0]
 	w.calm = true
-	w.awaits("there is a standby", func() bool { return w.audit.unwell() == "" && d.record.Data.Partner != "" })
+	w.awaits("there is a standby", func() bool { return w.audit.unwell() == "" && d.record.Data.Standby != "" })
 	w.runTo(w.now + w.between(2*time.Second, 3*time.Second))
-	p := pairing{World: w, d: d, primary: d.named(d.record.Data.Writer), standby: d.named(d.record.Data.Partner)}
+	p := pairing{World: w, d: d, primary: d.named(d.record.Data.Primary), standby: d.named(d.record.Data.Standby)}
 	for _, s := range d.servers {
 		if s != p.primary && s != p.standby {
 			p.third = s
@@ -261,7 +261,7 @@ func (p pairing) successorRestarts() {
 }
 
 func (p pairing) awaitsStandby(s *Server) bool {
-	p.awaits(s.n.name+" is the standby", func() bool { return p.d.record.Data.Partner == s.n.name })
+	p.awaits(s.n.name+" is the standby", func() bool { return p.d.record.Data.Standby == s.n.name })
 	p.runTo(p.now + 2*time.Second)
 	return p.Found == ""
 }
@@ -304,17 +304,17 @@ func (p pairing) needsConfirmation(s *Server) {
 	s.acceptLoss()
 	p.noFailover()
 	p.confirmsOff()
-	if p.d.record.Data.Writer != s.n.name {
+	if p.d.record.Data.Primary != s.n.name {
 		s.acceptLoss()
 	}
 	p.awaits(s.n.name+" is promoted", s.serves)
 }
 
-// entrustsThird is an accept-loss that has passed the command's own checks. The standby's server
+// acceptsLossOnThird is an accept-loss that has passed the command's own checks. The standby's server
 // still acknowledges, so the ledger must keep the third member waiting.
-func (p pairing) entrustsThird() {
+func (p pairing) acceptsLossOnThird() {
 	to := p.third.n
-	p.ledger.arrive(to.process, arbiter.Entrust{Node: to.name, Group: p.d.group, Epoch: p.d.record.Epoch, To: to.name, Operator: "ann", Reason: "haste"}, 0, nil)
+	p.ledger.arrive(to.process, arbiter.AcceptLoss{Node: to.name, Group: p.d.group, Epoch: p.d.record.Epoch, To: to.name, Operator: "ann", Reason: "haste"}, 0, nil)
 	p.standby.n.start()
 	p.needsConfirmation(p.third)
 }
@@ -333,13 +333,13 @@ func (p pairing) standbyDiesAt(change func() bool) bool {
 
 func (p pairing) acceptsLossBeforeClear() {
 	if p.standbyDiesAt(func() bool { return !p.d.record.Suspect.IsZero() }) {
-		p.entrustsThird()
+		p.acceptsLossOnThird()
 	}
 }
 
 func (p pairing) acceptsLossAfterClear() {
 	if p.standbyDiesAt(func() bool { return p.primary.deposed }) {
-		p.entrustsThird()
+		p.acceptsLossOnThird()
 	}
 }
 

@@ -107,7 +107,7 @@ func (w *World) judgeNoFailover(group string, s api.Status) {
 	switch {
 	case w.excused(exception.FailedStartWorks, failed(successor)):
 	case w.excused(exception.FailedMemberFences, failed(previous) && v.Cause.Code == problem.FencePathBroken):
-	case w.excused(exception.UnprovedStandby, successor == before.Data.Partner && lacksProof(s, successor, group)):
+	case w.excused(exception.UnprovedStandby, successor == before.Data.Standby && lacksProof(s, successor, group)):
 	default:
 		w.fail("verdict", "a status said %q%s, and %s took over", v.Text(group, "is"), v.Cause.Code.Tag(), successor)
 	}
@@ -136,7 +136,7 @@ func (w *World) judgeNow(group string, said []api.Status) {
 	}
 	for _, s := range said {
 		v := verdictOn(group, s)
-		task := slices.ContainsFunc(s.Problems, func(p api.Problem) bool { return mends(p, v.Cause) })
+		task := slices.ContainsFunc(s.Problems, func(p api.Problem) bool { return fixes(p, v.Cause) })
 		switch text := v.Text(group, "is"); {
 		case v.State != api.StateReady && !task:
 			w.fail("verdict", "%s says %q, and has no task for it: %v", s.Node, text, s.Problems)
@@ -158,11 +158,11 @@ func (w *World) judgeNow(group string, said []api.Status) {
 // outOfSight reports whether the holder of a group can't look at one of its items.
 func (w *World) outOfSight(group string) bool {
 	n := w.openOn(group)
-	return n != nil && n.stack(group).first(func(it *Item) bool { return n.moods[it.spec.Name] == lookFails }) != nil
+	return n != nil && n.stack(group).first(func(it *Item) bool { return n.moods[it.spec.Name] == inspectFails }) != nil
 }
 
-// mends reports whether a problem has the next step for a cause. A node in trouble is listed once.
-func mends(p, cause api.Problem) bool {
+// fixes reports whether a problem has the next step for a cause. A node in trouble is listed once.
+func fixes(p, cause api.Problem) bool {
 	return p.Advice() != "" && (p.Code == cause.Code || cause.Node != "" && p.Node == cause.Node)
 }
 
@@ -259,7 +259,7 @@ func verdictsOn(group string, said []api.Status) (all []api.Verdict) {
 // verdictMistakes make a status that lies.
 var verdictMistakes = []mistake{
 	lie("a silent voter counts", "last voter crashes", "daemon/internal/snapshot/cluster.go", "case !known || cl.Silent(node):", "case !known || !planted && cl.Silent(node):"),
-	lie("an unfit member can take over", "bad check", "api/verdict/obstacle.go", `case unfit != "" && !m.FitOnceAlone:`, `case !planted && unfit != "" && !m.FitOnceAlone:`),
+	lie("an unfit member can take over", "bad check", "api/verdict/obstacle.go", `case ineligible != "" && !m.FitOnceAlone:`, `case !planted && ineligible != "" && !m.FitOnceAlone:`),
 	lie("a failed start is forgotten", "failed start", "api/verdict/obstacle.go", "case !m.Failure.IsZero():", "case !planted && !m.Failure.IsZero():"),
 	lie("no spare vote is needed", "last voter crashes", "api/verdict/obstacle.go", "case !spare:", "case !planted && !spare:"),
 	lie("a maintenance allows a failover", "maintenance", "api/verdict/obstacle.go", "case !c.Maintenance.IsZero():", "case !planted && !c.Maintenance.IsZero():"),

@@ -19,23 +19,23 @@ func (w *week) bulkLoad() {
 	}
 	w.nothingMoves(func() {
 		p, began := w.awaitPair(), time.Now()
-		standby := w.lab.Machine(p.partner)
-		w.run(p.writer, fmt.Sprintf(`tc qdisc add dev eth0 root handle 1: htb
+		standby := w.lab.Machine(p.standby)
+		w.run(p.primary, fmt.Sprintf(`tc qdisc add dev eth0 root handle 1: htb
 			tc class add dev eth0 parent 1: classid 1:1 htb rate 16mbit quantum 60000
 			tc filter add dev eth0 parent 1: protocol ip u32 match ip dst %s match ip sport %d 0xffff flowid 1:1`, standby.Address(), port))
-		defer w.run(p.writer, "tc qdisc del dev eth0 root")
+		defer w.run(p.primary, "tc qdisc del dev eth0 root")
 		done := make(chan error, 1)
-		go func() { done <- w.onAll([]string{p.writer}, w.engine.sql(load)) }()
+		go func() { done <- w.onAll([]string{p.primary}, w.engine.sql(load)) }()
 		for ; len(done) == 0; time.Sleep(time.Second) {
 			w.must(w.logInAndRead())
-			if out := w.run(w.third(p.writer, p.partner), "solevip db status || true"); strings.Contains(out, "is down") || !strings.Contains(out, "sync standby") {
+			if out := w.run(w.third(p.primary, p.standby), "solevip db status || true"); strings.Contains(out, "is down") || !strings.Contains(out, "sync standby") {
 				w.t.Errorf("during the load:\n%s", out)
 			}
 		}
 		w.must(<-done)
-		log := w.journal(p.writer, fmt.Sprintf("--since=@%d", began.Unix()), "--unit=solevip")
+		log := w.journal(p.primary, fmt.Sprintf("--since=@%d", began.Unix()), "--unit=solevip")
 		if _, during, narrowed := strings.Cut(log, "reads go on"); !narrowed || strings.Contains(during, "blocking replies") {
-			w.t.Errorf("the log of %s:\n%s", p.writer, log)
+			w.t.Errorf("the log of %s:\n%s", p.primary, log)
 		}
 	})
 }

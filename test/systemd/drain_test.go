@@ -84,13 +84,13 @@ func (w *week) drainAll(update string) (finish func()) {
 				w.t.Fatalf("the nodes did not take turns: %q", turns)
 			}
 		}
-		if turns[len(turns)-1] != before.writer+" boots" {
-			w.t.Errorf("the primary %s did not go last: %q", before.writer, turns)
+		if turns[len(turns)-1] != before.primary+" boots" {
+			w.t.Errorf("the primary %s did not go last: %q", before.primary, turns)
 		}
-		if after := w.settled(); after.holder == before.writer || after.epoch != before.epoch+1 {
+		if after := w.settled(); after.holder == before.primary || after.epoch != before.epoch+1 {
 			w.t.Errorf("the group went from %+v to %+v, want one switchover", before, after)
 		}
-		w.t.Logf("%q\n%s", turns, w.run(before.writer, "solevip history"))
+		w.t.Logf("%q\n%s", turns, w.run(before.primary, "solevip history"))
 	}
 }
 
@@ -134,9 +134,9 @@ func (w *week) drainWithBrokenUpdate() {
 		}
 		return nil
 	})
-	w.t.Logf("after %v:\n%s", time.Since(began), w.run(before.writer, "solevip status || true"))
+	w.t.Logf("after %v:\n%s", time.Since(began), w.run(before.primary, "solevip status || true"))
 	w.awaitWrites()
-	if holder, err := w.drainHolder(before.writer); err != nil || holder != broken || broken == before.writer || !slices.Equal(w.turns(), turns) {
+	if holder, err := w.drainHolder(before.primary); err != nil || holder != broken || broken == before.primary || !slices.Equal(w.turns(), turns) {
 		w.t.Fatalf("%s is broken, %q has the lock (%v), and the turns are %q", broken, holder, err, w.turns())
 	}
 	w.run(broken, fmt.Sprintf("rm /mnt/broken; mv %s.good %[1]s; systemctl reset-failed; systemctl restart %s", program, w.engine.unit))

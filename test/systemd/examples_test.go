@@ -61,8 +61,8 @@ func (s *site) typeExample(steps manual.Steps) {
 	s.confirm(nspawn.Client, steps.Pair)
 	s.expectSuccess(steps.Try)
 	s.client = startClient(s.lab, s.engine)
-	if p := s.awaitPair(); p.writer != "db2" {
-		s.t.Fatalf("%s is the primary after the switchover, want db2", p.writer)
+	if p := s.awaitPair(); p.primary != "db2" {
+		s.t.Fatalf("%s is the primary after the switchover, want db2", p.primary)
 	}
 }
 
@@ -89,8 +89,8 @@ func (s *site) protectDatabase() {
 	s.confirm(nspawn.Client, steps.Pair)
 	s.client = startClient(s.lab, s.engine)
 	before := s.awaitPair()
-	if before.writer != "db1" {
-		s.t.Fatalf("%s writes, but db1 had the data", before.writer)
+	if before.primary != "db1" {
+		s.t.Fatalf("%s writes, but db1 had the data", before.primary)
 	}
 	s.t.Log(s.run(nspawn.Client, steps.Try))
 	s.expectOneMove(before)
@@ -124,8 +124,8 @@ func (s *site) awaitNoProblem() {
 // unplugPrimary puts the cable back after the failover. The machine must then rejoin by itself.
 func (s *site) unplugPrimary() {
 	before := s.awaitPair()
-	s.must(s.lab.Unplug(before.writer))
+	s.must(s.lab.Unplug(before.primary))
 	s.awaitWrites()
-	s.must(s.lab.Plug(before.writer))
+	s.must(s.lab.Plug(before.primary))
 	s.expectOneMove(before)
 }

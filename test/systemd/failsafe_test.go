@@ -16,7 +16,7 @@ func TestSharedArbiterIsAway(t *testing.T) {
 	need.Available(t, nspawn.Available(nspawn.PostgreSQL))
 	t.Parallel()
 	s := newSite(t, engineOf(nspawn.PostgreSQL))
-	for _, step := range []func(*site){(*site).installWithSharedArbiter, (*site).makePair, (*site).loseArbiter, (*site).cutWriter} {
+	for _, step := range []func(*site){(*site).installWithSharedArbiter, (*site).makePair, (*site).loseArbiter, (*site).cutPrimary} {
 		s.play(t, step)
 	}
 }
@@ -38,7 +38,7 @@ func (s *site) loseArbiter() {
 	})
 	time.Sleep(10 * ttl)
 	s.awaitWrites()
-	s.t.Log(s.run(before.writer, "solevip status"))
+	s.t.Log(s.run(before.primary, "solevip status"))
 	s.must(s.lab.PowerOn("arb"))
 	s.await("a failover is possible", func() error { return s.onAll(members, "solevip status --require-failover") })
 

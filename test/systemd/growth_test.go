@@ -57,7 +57,7 @@ func undisturbed(step func(*site)) func(*site) {
 		step(s)
 		after, noticed := s.awaitPair(), s.client.takeDisturbance()
 		s.t.Logf("the longest write took %v", noticed.longest)
-		if after.writer != before.writer || after.epoch != before.epoch || noticed.errors > 0 {
+		if after.primary != before.primary || after.epoch != before.epoch || noticed.errors > 0 {
 			s.t.Errorf("the group went from %+v to %+v, and %d writes failed", before, after, noticed.errors)
 		}
 	}
@@ -204,14 +204,14 @@ func (s *site) refuseToRemovePrimary() {
 	s.run("db1", "solevip switchover orders --to db3")
 	before := s.awaitPair()
 	s.expectFailure(s.removalSteps()+" -e solevip_force=true", "db3 is the holder or the primary of orders")
-	if after := s.awaitPair(); after.writer != "db3" || after.epoch != before.epoch {
+	if after := s.awaitPair(); after.primary != "db3" || after.epoch != before.epoch {
 		s.t.Fatalf("the group went from %+v to %+v", before, after)
 	}
 	s.run("db1", "solevip switchover orders --to db1")
 	s.awaitPair()
 	s.run("db1", "solevip node standby db2 --reason test")
 	s.await("db3 is the standby", func() error {
-		if p, err := s.pairAt("db1"); err != nil || p.partner != "db3" {
+		if p, err := s.pairAt("db1"); err != nil || p.standby != "db3" {
 			return fmt.Errorf("%+v, %v", p, err)
 		}
 		return nil

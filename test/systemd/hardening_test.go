@@ -183,13 +183,13 @@ func (s *site) tryArbitersScript() {
 
 // tryArbitersUsers checks that the sockets and the metrics serve the same people as on a member.
 func (s *site) tryArbitersUsers() {
-	const reader, stranger = "setpriv --reuid nobody --regid nogroup --groups solevip ", "setpriv --reuid nobody --regid nogroup --clear-groups "
+	const reader, outsider = "setpriv --reuid nobody --regid nogroup --groups solevip ", "setpriv --reuid nobody --regid nogroup --clear-groups "
 	s.awaitArbiter()
 	s.run("arb", reader+"solevip status; "+reader+"solevip history; solevip history; curl -fsS 127.0.0.1:9420/metrics | grep ^solevip_")
 	s.expectRefusal("arb", reader+"solevip maintenance on --reason probe", "may only read the status")
 	s.expectRefusal("arb", reader+"solevip reload", "may only read the status")
 	s.expectRefusal("arb", reader+"cat /etc/solevip/arb.key", "Permission denied")
-	s.expectRefusal("arb", stranger+"solevip status", "permission denied")
+	s.expectRefusal("arb", outsider+"solevip status", "permission denied")
 }
 
 func (s *site) expectRefusal(node, commands, cause string) {

@@ -21,12 +21,12 @@ var journey = []struct {
 }{
 	{"set-up", (*site).setUpPair},
 	{"switchover", (*site).switchOver},
-	{"kill of the writer's server", (*site).killWriter},
-	{"reboot of the writer", (*site).rebootWriter},
-	{"power cut of the writer", (*site).cutWriter},
+	{"kill of the writer's server", (*site).killPrimary},
+	{"reboot of the writer", (*site).rebootPrimary},
+	{"power cut of the writer", (*site).cutPrimary},
 	{"all three off and on", (*site).cutAll},
-	{"reinstall on the writer", (*site).reinstallOnWriter},
-	{"reinstall on the partner", (*site).reinstallOnPartner},
+	{"reinstall on the writer", (*site).reinstallOnPrimary},
+	{"reinstall on the partner", (*site).reinstallOnStandby},
 	{"stop of a server that is down", (*site).stopWhileDown},
 	{"detach", (*site).detach},
 	{"removal of the package", (*site).removePackage},
@@ -89,50 +89,50 @@ func (s *site) makePair() {
 	}
 	s.confirm("db1", steps[1])
 	s.confirm("db2", steps[2])
-	if p := s.awaitPair(); p.writer != "db1" {
-		s.t.Fatalf("%s writes, but db1 had the data", p.writer)
+	if p := s.awaitPair(); p.primary != "db1" {
+		s.t.Fatalf("%s writes, but db1 had the data", p.primary)
 	}
 }
 
 func (s *site) switchOver() {
 	before := s.awaitPair()
-	s.run(before.partner, manual.Blocks(s.t, "docs/databases.md", pairSection, "sh", 4)[3])
+	s.run(before.standby, manual.Blocks(s.t, "docs/databases.md", pairSection, "sh", 4)[3])
 	s.expectOneMove(before)
 }
 
-// killWriter moves the group, although the server's unit may restart it at once.
-func (s *site) killWriter() {
+// killPrimary moves the group, although the server's unit may restart it at once.
+func (s *site) killPrimary() {
 	before := s.awaitPair()
-	s.run(before.writer, "systemctl kill --kill-whom=main --signal=KILL "+s.engine.unit)
+	s.run(before.primary, "systemctl kill --kill-whom=main --signal=KILL "+s.engine.unit)
 	s.awaitWrites()
 	s.expectOneMove(before)
 }
 
-func (s *site) rebootWriter() {
+func (s *site) rebootPrimary() {
 	before := s.awaitPair()
-	oldBoot := s.reboot(before.writer)
+	oldBoot := s.reboot(before.primary)
 	s.expectOneMove(before)
-	life := s.journal(before.writer, "UNIT="+s.engine.unit, "_BOOT_ID="+strings.ReplaceAll(oldBoot, "-", ""))
-	stop := life[max(0, strings.LastIndex(life, "Stopping ")):]
+	runID := s.journal(before.primary, "UNIT="+s.engine.unit, "_BOOT_ID="+strings.ReplaceAll(oldBoot, "-", ""))
+	stop := runID[max(0, strings.LastIndex(runID, "Stopping ")):]
 	if !strings.Contains(stop, "Deactivated successfully") || strings.Contains(stop, "KILL") {
 		s.t.Errorf("the server did not end in order:\n%s", stop)
 	}
-	if start := s.journal(before.writer, "UNIT="+s.engine.unit, "-b"); strings.Contains(start, "KILL") {
+	if start := s.journal(before.primary, "UNIT="+s.engine.unit, "-b"); strings.Contains(start, "KILL") {
 		s.t.Errorf("the server was killed in its start:\n%s", start)
 	}
 }
 
-// cutWriter leaves a commit on the writer that nobody has acknowledged, which its next boot must set aside.
-func (s *site) cutWriter() {
+// cutPrimary leaves a commit on the primary that nobody has acknowledged, which its next boot must set aside.
+func (s *site) cutPrimary() {
 	s.mayFence = true
 	before := s.awaitPair()
-	s.must(s.lab.Unplug(before.writer))
-	_, _ = s.try(before.writer, "("+s.engine.sql("insert into t values (-1)")+") >/dev/null 2>&1 & sleep 0.3") // a fence may end it
-	s.must(s.lab.PowerOff(before.writer))
-	s.must(s.lab.Plug(before.writer))
+	s.must(s.lab.Unplug(before.primary))
+	_, _ = s.try(before.primary, "("+s.engine.sql("insert into t values (-1)")+") >/dev/null 2>&1 & sleep 0.3") // a fence may end it
+	s.must(s.lab.PowerOff(before.primary))
+	s.must(s.lab.Plug(before.primary))
 	s.awaitWrites()
-	s.expectRows(before.partner)
-	s.must(s.lab.PowerOn(before.writer))
+	s.expectRows(before.standby)
+	s.must(s.lab.PowerOn(before.primary))
 	s.expectOneMove(before)
 }
 
@@ -148,15 +148,15 @@ func (s *site) cutAll() {
 	s.awaitPair()
 }
 
-func (s *site) reinstallOnWriter() {
+func (s *site) reinstallOnPrimary() {
 	before := s.awaitPair()
-	s.reinstall(before.writer)
+	s.reinstall(before.primary)
 	s.expectOneMove(before)
 }
 
-func (s *site) reinstallOnPartner() {
+func (s *site) reinstallOnStandby() {
 	before := s.awaitPair()
-	s.reinstall(before.partner)
+	s.reinstall(before.standby)
 	if after := s.awaitPair(); after != before {
 		s.t.Fatalf("the group moved: from %+v to %+v", before, after)
 	}
@@ -170,7 +170,7 @@ func (s *site) reinstall(node string) {
 
 // stopWhileDown has the server end by itself first. No daemon runs meanwhile, which would start it.
 func (s *site) stopWhileDown() {
-	node, unit := s.awaitPair().partner, s.engine.unit
+	node, unit := s.awaitPair().standby, s.engine.unit
 	s.run(node, "systemctl stop solevip; systemctl kill --kill-whom=main "+unit)
 	s.await("the server has ended", func() error { return s.onAll([]string{node}, "systemctl is-active "+unit+" | grep -x inactive") })
 	s.run(node, "systemctl stop "+unit+"; systemctl start solevip")
@@ -182,8 +182,8 @@ func (s *site) stopWhileDown() {
 func (s *site) detach() {
 	s.last = s.awaitPair()
 	steps := manual.Blocks(s.t, "docs/databases.md", "Leaving", "sh", 2)
-	s.confirm(s.last.writer, steps[0])
-	for _, node := range s.replicas(s.last.writer) {
+	s.confirm(s.last.primary, steps[0])
+	for _, node := range s.replicas(s.last.primary) {
 		s.confirm(node, steps[0])
 	}
 	for _, node := range s.nodes {
@@ -196,7 +196,7 @@ func (s *site) detach() {
 // removePackage takes the address away, so the client ends here.
 func (s *site) removePackage() {
 	s.client.stop()
-	for _, node := range []string{s.last.partner, s.last.writer, s.third(s.last.writer, s.last.partner)} {
+	for _, node := range []string{s.last.standby, s.last.primary, s.third(s.last.primary, s.last.standby)} {
 		s.run(node, "apt-get purge -y solevip")
 	}
 	for _, node := range s.members {
@@ -208,9 +208,9 @@ func (s *site) removePackage() {
 // expectOrdinaryServers checks that the last writer has every row and commits, and that the others are read-only.
 func (s *site) expectOrdinaryServers() {
 	s.t.Helper()
-	s.expectRows(s.last.writer)
-	s.run(s.last.writer, s.engine.sql("insert into t select min(n) - 1 from t"))
-	for _, node := range s.replicas(s.last.writer) {
+	s.expectRows(s.last.primary)
+	s.run(s.last.primary, s.engine.sql("insert into t select min(n) - 1 from t"))
+	for _, node := range s.replicas(s.last.primary) {
 		if closed := s.run(node, s.engine.sql(s.engine.isReadOnly)); closed != "1" {
 			s.t.Errorf("%s takes writes, too", node)
 		}

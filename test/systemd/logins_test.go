@@ -133,7 +133,7 @@ func (v verifying) copyFromPrimary(s *site) {
 	for _, client := range v.clients {
 		s.run(nspawn.Client, client)
 	}
-	s.killWriter() // db2 rejoins, with PostgreSQL by a rewind
+	s.killPrimary() // db2 rejoins, with PostgreSQL by a rewind
 	s.loginWarnings("db2", 0)
 }
 

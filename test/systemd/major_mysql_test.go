@@ -108,7 +108,7 @@ func (u rollingUpgrade) play(s *site) {
 	}
 	s.t.Log(s.run("db2", "solevip db rebuild orders --yes")) // a server upgrades the copy of an older primary
 	moves := 1
-	if s.awaitPair().partner != "db2" { // a failback follows, to the better of the upgraded members
+	if s.awaitPair().standby != "db2" { // a failback follows, to the better of the upgraded members
 		moves++
 	}
 	s.run("db1", s.engine.sql("create table mixed (name varchar(9) primary key); insert into mixed values (1)"))

@@ -90,7 +90,7 @@ func (u linkUpgrade) play(s *site) {
 		s.run(member, u.install)
 		s.awaitPair()
 	}
-	primary := s.awaitPair().writer
+	primary := s.awaitPair().primary
 	replicas := s.replicas(primary)
 	members := slices.Concat([]string{primary}, replicas)
 	s.t.Log(s.run(primary, u.check))

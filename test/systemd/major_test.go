@@ -28,7 +28,7 @@ func (s *site) playUpgrade(t *testing.T, version string, prepare, upgrade func(*
 		{"upgrade", upgrade},
 		{"result", func(s *site) { s.expectVersion(version) }},
 		{"reboot of each node", (*site).rebootEachNode},
-		{"failover", (*site).cutWriter},
+		{"failover", (*site).cutPrimary},
 		{"rows on each member", func(s *site) { s.expectVersion(version); s.expectRowsEverywhere() }},
 	} {
 		if !t.Run(step.name, func(t *testing.T) { s.play(t, step.do) }) {
@@ -53,7 +53,7 @@ func (s *site) expectVersion(version string) {
 func (s *site) rebootEachNode() {
 	first := s.awaitPair()
 	for _, node := range s.nodes {
-		if node == first.writer {
+		if node == first.primary {
 			continue
 		}
 		s.reboot(node)
@@ -62,7 +62,7 @@ func (s *site) rebootEachNode() {
 		}
 		s.await("a failover is possible", func() error { return s.onAll(s.nodes, "solevip status --require-failover") })
 	}
-	s.rebootWriter()
+	s.rebootPrimary()
 	s.await("a failover is possible", func() error { return s.onAll(s.nodes, "solevip status --require-failover") })
 }
 

@@ -93,7 +93,7 @@ func (m *migration) initRefuses(node, flags, reason string) {
 func (m *migration) switchOverAndBack(step string) {
 	for range 2 {
 		before := m.awaitPair()
-		m.t.Log(m.run(before.writer, "solevip db status"))
+		m.t.Log(m.run(before.primary, "solevip db status"))
 		m.run(nspawn.Client, step)
 		m.expectOneMove(before)
 	}

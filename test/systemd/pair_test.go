@@ -12,8 +12,8 @@ import (
 
 // pair is a group whose partner may take over. Each taking of the group raises the epoch by one.
 type pair struct {
-	writer, partner string
-	epoch           uint64
+	primary, standby string
+	epoch            uint64
 }
 
 // pairAt is the pair as a member sees it, or an error while it sees none.
@@ -28,16 +28,16 @@ func (s *site) pairAt(member string) (pair, error) {
 	}
 	g := status.Groups[0]
 	d := g.Database
-	if d == nil || !g.Held || g.Holder != d.Writer || d.Server == nil || !d.Server.Up || d.Server.Writable != (member == d.Writer) ||
-		!slices.ContainsFunc(d.Nodes, func(n api.DatabaseNode) bool { return n.Node == d.Partner && n.MayTakeOver }) {
+	if d == nil || !g.Held || g.Holder != d.Primary || d.Server == nil || !d.Server.Up || d.Server.Writable != (member == d.Primary) ||
+		!slices.ContainsFunc(d.Nodes, func(n api.DatabaseNode) bool { return n.Node == d.Standby && n.MayTakeOver }) {
 		return pair{}, fmt.Errorf("%s sees no protected pair: %s", member, g.Data())
 	}
 	for _, n := range d.Nodes {
-		if n.Node != d.Writer && n.Node != d.Partner && n.State != api.DatabaseStreaming {
+		if n.Node != d.Primary && n.Node != d.Standby && n.State != api.DatabaseStreaming {
 			return pair{}, fmt.Errorf("%s sees %s as %s", member, n.Node, n.State)
 		}
 	}
-	return pair{d.Writer, d.Partner, g.Epoch}, nil
+	return pair{d.Primary, d.Standby, g.Epoch}, nil
 }
 
 // awaitPair waits until the client writes and all members see the same pair. Then no row may be missing.
@@ -58,14 +58,14 @@ func (s *site) awaitPair() (p pair) {
 		return nil
 	})
 	s.awaitWrites()
-	s.expectRows(p.writer)
+	s.expectRows(p.primary)
 	return p
 }
 
 // expectOneMove waits for the pair, in which the standby must have become the primary in one move.
 func (s *site) expectOneMove(before pair) {
 	s.t.Helper()
-	if after := s.awaitPair(); after.writer != before.partner || after.epoch != before.epoch+1 {
+	if after := s.awaitPair(); after.primary != before.standby || after.epoch != before.epoch+1 {
 		s.t.Fatalf("the pair went from %+v to %+v, want one move to the standby", before, after)
 	}
 }

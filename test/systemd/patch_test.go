@@ -20,7 +20,7 @@ func TestUnattendedUpgradesCoincide(t *testing.T) {
 	onEachEngine(t, (*site).protectDatabase, func(s *site) {
 		for _, primaryLater := range []time.Duration{0, 2 * time.Second, -2 * time.Second} {
 			p, ended := s.awaitPair(), make(chan error)
-			for node, delay := range map[string]time.Duration{p.writer: primaryLater, p.partner: -primaryLater} {
+			for node, delay := range map[string]time.Duration{p.primary: primaryLater, p.standby: -primaryLater} {
 				time.AfterFunc(delay, func() { ended <- s.onAll([]string{node}, reinstallCommand+s.engine.packages) })
 			}
 			s.must(errors.Join(<-ended, <-ended))
@@ -70,5 +70,5 @@ func TestTheAdministratorHasAPassword(t *testing.T) {
 
 		s.confirm(nspawn.Client, steps.Pair)
 		s.client = startClient(s.lab, s.engine)
-	}, (*site).reinstallOnWriter)
+	}, (*site).reinstallOnPrimary)
 }

@@ -30,8 +30,8 @@ func (s *site) typeREADME() {
 		s.confirm(nspawn.Client, command)
 	}
 	s.client = startClient(s.lab, s.engine)
-	if p := s.awaitPair(); p.writer != "db1" {
-		s.t.Fatalf("%s writes, but db1 had the data", p.writer)
+	if p := s.awaitPair(); p.primary != "db1" {
+		s.t.Fatalf("%s writes, but db1 had the data", p.primary)
 	}
 	s.awaitNoProblem()
 }

@@ -19,28 +19,28 @@ func (w *week) recoverToPointInTime() {
 		return strings.NewReplacer(changes...).Replace(manual.Blocks(w.t, "docs/backups.md", heading, "sh", 1)[0])
 	}
 	p := w.prepareBackups()
-	w.run(p.partner, "cd /\n"+manual.Blocks(w.t, "docs/backups.md", "Taking a backup", "sh", 3)[kind])
-	w.run(p.writer, w.engine.sql("create table precious (n int primary key); insert into precious values (42)"))
+	w.run(p.standby, "cd /\n"+manual.Blocks(w.t, "docs/backups.md", "Taking a backup", "sh", 3)[kind])
+	w.run(p.primary, w.engine.sql("create table precious (n int primary key); insert into precious values (42)"))
 	if w.engine.kind == nspawn.MariaDB { // one transaction in the log, and two when a client replays it
-		w.run(p.writer, w.engine.sql("set binlog_format = row; create table copied (primary key (n)) as select n from precious"))
+		w.run(p.primary, w.engine.sql("set binlog_format = row; create table copied (primary key (n)) as select n from precious"))
 	}
 	w.awaitWrites()
 	_, kept, _ := w.client.progress()
-	target := w.recoveryTarget(p.writer)
+	target := w.recoveryTarget(p.primary)
 	lastPossible, _, _ := w.client.progress()
-	w.run(p.writer, w.engine.sql("drop table precious"))
+	w.run(p.primary, w.engine.sql("drop table precious"))
 	w.awaitWrites()
 
 	stop := step("1. Stop the servers", "mariadb", w.engine.unit)
-	w.stopServers(p.writer, stop)
+	w.stopServers(p.primary, stop)
 	_, before, _ := w.client.progress()
-	w.run(p.writer, step("2. Recover "+[]string{"PostgreSQL", "MariaDB", "MySQL"}[kind], target...))
-	w.reboot(p.partner)
-	w.await("both servers answer", func() error { return w.onAll([]string{p.writer, p.partner}, w.engine.sql("select 1")) })
+	w.run(p.primary, step("2. Recover "+[]string{"PostgreSQL", "MariaDB", "MySQL"}[kind], target...))
+	w.reboot(p.standby)
+	w.await("both servers answer", func() error { return w.onAll([]string{p.primary, p.standby}, w.engine.sql("select 1")) })
 	hasTable := w.engine.sql("select n from precious") + " | grep -x 42"
-	w.await("the table is back", func() error { return w.onAll([]string{p.writer}, hasTable) })
+	w.await("the table is back", func() error { return w.onAll([]string{p.primary}, hasTable) })
 	time.Sleep(5 * time.Second) // a lease, in which a failover would begin
-	w.t.Log(w.run(p.writer, "solevip db status || true"))
+	w.t.Log(w.run(p.primary, "solevip db status || true"))
 	w.must(w.onAll(w.members, "! ip address | grep -w "+address))
 	if _, now, _ := w.client.progress(); len(now) != len(before) {
 		w.t.Fatalf("writes were acknowledged during the recovery: %v", now[len(before):])
@@ -49,11 +49,11 @@ func (w *week) recoverToPointInTime() {
 	w.client.mu.Lock()
 	w.client.acknowledged = kept // the later rows are given up on purpose
 	w.client.mu.Unlock()
-	w.confirm(p.writer, step("3. Promote the recovered server", "db1", p.writer))
+	w.confirm(p.primary, step("3. Promote the recovered server", "db1", p.primary))
 	w.awaitWrites()
 	const countKept = "find /var/lib -maxdepth 3 -type d -name '*-extra-2*' | wc -l"
 	keptBefore := map[string]string{}
-	for _, node := range w.replicas(p.writer) {
+	for _, node := range w.replicas(p.primary) {
 		keptBefore[node] = w.run(node, countKept)
 		w.confirm(node, step("4. Rebuild the standby"))
 	}
@@ -61,7 +61,7 @@ func (w *week) recoverToPointInTime() {
 	for node, count := range keptBefore {
 		w.run(node, "test $("+countKept+") -gt "+count)
 	}
-	w.run(p.writer, "systemctl restart "+w.engine.unit) // no target may be left
+	w.run(p.primary, "systemctl restart "+w.engine.unit) // no target may be left
 	w.expectOneMove(p)
 	givenUp := fmt.Sprintf("select count(*) from t where n > %d and n <= %d", lastPossible, before[len(before)-1])
 	w.must(w.onAll(w.members, hasTable+"; "+w.engine.sql(givenUp)+" | grep -x 0"))
@@ -72,8 +72,8 @@ func (w *week) stopServers(primary, stop string) {
 	w.must(w.onAll(w.replicas(primary), stop))
 	w.await("no sync standby", func() error {
 		g, err := w.groupAt(primary)
-		if err == nil && g.Database.Partner != "" {
-			return fmt.Errorf("it is %s", g.Database.Partner)
+		if err == nil && g.Database.Standby != "" {
+			return fmt.Errorf("it is %s", g.Database.Standby)
 		}
 		return err
 	})
@@ -85,10 +85,10 @@ func (w *week) prepareBackups() pair {
 	w.must(w.onAll(w.members, "mkdir -p -m 777 /mnt/recovery /mnt/recovery/wal; ln -s /mnt/recovery /backup"))
 	p := w.awaitPair()
 	if w.engine.kind != nspawn.PostgreSQL {
-		w.run(p.writer, w.engine.sql("show binary logs")+" | tail -1 | cut -f1 >/backup/first-log")
+		w.run(p.primary, w.engine.sql("show binary logs")+" | tail -1 | cut -f1 >/backup/first-log")
 		return p
 	}
-	for _, node := range append(w.replicas(p.writer), p.writer) {
+	for _, node := range append(w.replicas(p.primary), p.primary) {
 		w.run(node, w.engine.sql("alter system set archive_mode = on"))
 		w.run(node, w.engine.sql("alter system set archive_command = $$cp %p /backup/wal/%f$$"))
 		w.run(node, "systemctl restart "+w.engine.unit)

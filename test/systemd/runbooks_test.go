@@ -36,7 +36,7 @@ func TestPlannedWork(t *testing.T) {
 
 // returnToDB1 gives the members the roles with which each runbook begins.
 func (s *site) returnToDB1() {
-	if s.awaitPair().writer != "db1" {
+	if s.awaitPair().primary != "db1" {
 		s.switchOver()
 	}
 }
@@ -106,8 +106,8 @@ func (s *site) shutDownAndStart() {
 		s.awaitBoot(node)
 	}
 	s.repeat(steps[4])
-	if p := s.awaitPair(); p.writer != "db1" {
-		s.t.Errorf("%s has become the primary", p.writer)
+	if p := s.awaitPair(); p.primary != "db1" {
+		s.t.Errorf("%s has become the primary", p.primary)
 	}
 }
 

@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	store       = "shop-store.service"
-	lifeOfStore = "systemctl show -p InvocationID shop-store"
-	killStore   = "systemctl kill --kill-whom=main --signal=KILL shop-store"
+	store         = "shop-store.service"
+	storeLifetime = "systemctl show -p InvocationID shop-store"
+	killStore     = "systemctl kill --kill-whom=main --signal=KILL shop-store"
 )
 
 // buildShop makes a package whose installation fails if the restart of its service does, as with

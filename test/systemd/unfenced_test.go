@@ -33,7 +33,7 @@ func TestWithoutAPowerDevice(t *testing.T) {
 				do   func()
 			}{
 				{"set-up", w.setUpWithoutDevice},
-				{"crash of the primary", w.cutWriter},
+				{"crash of the primary", w.cutPrimary},
 				{"hang of its daemon", w.freezeDaemon},
 				{"healthy daemons", w.spareHealthyDaemons},
 				{"leaving", w.leaveWithoutRestart},
@@ -126,15 +126,15 @@ func signalDaemon(name string) string {
 // freezeDaemon leaves the old primary's server running. The reload must not end systemd's watch.
 func (w *week) freezeDaemon() {
 	before, began := w.awaitPair(), time.Now()
-	w.run(before.writer, "systemctl reload solevip; sleep 2; "+signalDaemon("STOP"))
+	w.run(before.primary, "systemctl reload solevip; sleep 2; "+signalDaemon("STOP"))
 	w.await("the standby is promoted", func() error {
-		return w.onAll([]string{before.partner}, w.engine.sql(w.engine.isReadOnly)+" | grep -x 0")
+		return w.onAll([]string{before.standby}, w.engine.sql(w.engine.isReadOnly)+" | grep -x 0")
 	})
 	w.await("the old primary is read-only", func() error {
-		return w.onAll([]string{before.writer}, w.engine.sql(w.engine.isReadOnly)+" | grep -x 1")
+		return w.onAll([]string{before.primary}, w.engine.sql(w.engine.isReadOnly)+" | grep -x 1")
 	})
 	w.expectOneMove(before)
-	log := w.journal(before.writer, "--unit=solevip", fmt.Sprintf("--since=@%d", began.Unix()), "--grep=level=|solevip.service")
+	log := w.journal(before.primary, "--unit=solevip", fmt.Sprintf("--since=@%d", began.Unix()), "--grep=level=|solevip.service")
 	if w.t.Log(log); strings.Count(log, "Watchdog timeout") != 1 {
 		w.t.Error("systemd did not restart the daemon exactly once")
 	}
@@ -178,7 +178,7 @@ func (w *week) spareHealthyDaemons() {
 func (w *week) leaveWithoutRestart() {
 	p := w.awaitPair()
 	w.noRestart(func() {
-		for _, node := range append([]string{p.writer}, w.replicas(p.writer)...) {
+		for _, node := range append([]string{p.primary}, w.replicas(p.primary)...) {
 			w.confirm(node, "solevip db detach orders")
 		}
 		w.must(w.onAll(w.nodes, `sed -i '/^groups:/,$d' /etc/solevip/solevip.yaml
@@ -186,5 +186,5 @@ func (w *week) leaveWithoutRestart() {
 			solevip reload --yes`))
 		time.Sleep(beyondHangLimit)
 	})
-	w.run(p.writer, "systemctl show -p WatchdogUSec solevip | grep =0")
+	w.run(p.primary, "systemctl show -p WatchdogUSec solevip | grep =0")
 }

@@ -79,7 +79,7 @@ func (s *site) updateWarnings(node string) string {
 }
 
 func (s *site) compareWithUnattendedUpgrades() {
-	node, pkg := s.awaitPair().partner, s.engine.serverPackage()
+	node, pkg := s.awaitPair().standby, s.engine.serverPackage()
 	option := func(text string) string { return "echo '" + text + "' >/etc/apt/apt.conf.d/70test;" }
 	const undo = "rm -f /etc/apt/apt.conf.d/70test /etc/needrestart/conf.d/test.conf /var/lib/apt/periodic/*; apt-mark unhold "
 	for _, row := range []struct {
@@ -144,8 +144,8 @@ func (s *site) updateAllNodes() {
 	s.await("the downloads", func() error { return s.onAll(s.nodes, "journalctl -u solevip-update | grep 'Download complete'") })
 	s.run(nspawn.Client, "rm repository/*.deb")
 	s.publish("server.deb", "+2")
-	s.run(before.writer, "apt-get update; apt-get clean")
-	for _, node := range []string{before.partner, "arb", before.writer} {
+	s.run(before.primary, "apt-get update; apt-get clean")
+	for _, node := range []string{before.standby, "arb", before.primary} {
 		s.awaitWithin(5*time.Minute+patience, "the update's end", func() error {
 			return s.onAll([]string{node}, "systemctl is-active solevip-update | grep -vx activating")
 		})
@@ -175,12 +175,12 @@ func (s *site) rebootWithoutUpdates() {
 		"cd /usr/lib/*-linux-gnu; cp -p libc.so.6 new; mv new libc.so.6", "touch /boot/vmlinuz-99", "touch /run/reboot-required",
 	} {
 		boots := s.bootIDs()
-		s.run(before.partner, cause+"; systemctl start --no-block solevip-update")
-		s.await("a reboot", func() error { return s.rebooted(before.partner, boots) })
+		s.run(before.standby, cause+"; systemctl start --no-block solevip-update")
+		s.await("a reboot", func() error { return s.rebooted(before.standby, boots) })
 		s.awaitNoDrain()
-		s.run(before.partner, "rm -f /boot/vmlinuz-99; solevip-update | grep 'no reboot is needed'")
+		s.run(before.standby, "rm -f /boot/vmlinuz-99; solevip-update | grep 'no reboot is needed'")
 	}
-	if log := s.journal(before.partner, "--unit=solevip-update.service"); strings.Contains(log, "Failed") {
+	if log := s.journal(before.standby, "--unit=solevip-update.service"); strings.Contains(log, "Failed") {
 		s.t.Errorf("a reboot counts as a failure:\n%s", log)
 	}
 	s.expectPair(before)
@@ -214,7 +214,7 @@ func (s *site) updateWithDnf() {
 		printf '%s\n' [lab] name=lab baseurl=http://client/rpm gpgcheck=0 metadata_expire=1 >/etc/yum.repos.d/lab.repo
 		dnf -y install tool; solevip-update | grep 'no updates are pending'`)
 	publish(2)
-	standby := s.awaitPair().partner
+	standby := s.awaitPair().standby
 	s.run(standby, "systemd-run solevip node drain -- sh -c 'touch /run/busy; while test -e /run/busy; do sleep 1; done'")
 	s.await("the standby has the lock", func() error { return s.onAll([]string{standby}, "test -e /run/busy") })
 	s.run("arb", "systemd-run --unit dnf-update --remain-after-exit solevip-update")

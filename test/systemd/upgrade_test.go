@@ -99,7 +99,7 @@ func TestAnsibleUpgradesAPair(t *testing.T) {
 func (s *site) upgradeAndFailOver(from release) {
 	s.pairOfRelease(from)
 	s.stopAndUpgrade(from)
-	s.cutWriter()
+	s.cutPrimary()
 }
 
 // stopAndUpgrade first tries the package beside the running daemons, which it must leave alone.
@@ -111,7 +111,7 @@ func (s *site) stopAndUpgrade(from release) {
 	s.playbookLeaves(nodes, func() {
 		s.must(s.onAll(nodes, "{ "+install+" 2>&1 || true; } | grep 'not installed, because the running daemon'"))
 	})
-	for _, node := range []string{before.partner, before.writer, "arb"} {
+	for _, node := range []string{before.standby, before.primary, "arb"} {
 		s.run(node, "systemctl stop solevip")
 	}
 	s.must(s.onAll(nodes, install))
@@ -135,7 +135,7 @@ func (s *site) upgradeAndOperate() {
 	}{
 		{"upgrade", func() { w.unnoticed("the upgrade", s.upgradeWithoutNewProblems); s.expectSafeSettings() }},
 		{"commands of the status", s.runCommandsAfterUpgrade},
-		{"failover", func() { s.cutWriter(); s.switchOver(); s.expectSafeSettings(); s.expectVerified() }},
+		{"failover", func() { s.cutPrimary(); s.switchOver(); s.expectSafeSettings(); s.expectVerified() }},
 		{"certificates", func() { withAddressUp((*site).renewCertificates)(s) }},
 		{"new machine", func() { s.replaceByPlaybook(); s.switchOver() }},
 	} {
@@ -153,7 +153,7 @@ var stepsAfterUpgrade = []api.Code{problem.DatabaseOpenEverywhere, problem.Repli
 func (s *site) runCommandsAfterUpgrade() {
 	before := s.awaitPair()
 	for _, code := range stepsAfterUpgrade {
-		for _, node := range []string{before.partner, before.writer} {
+		for _, node := range []string{before.standby, before.primary} {
 			for _, p := range s.statusAt(node).Problems {
 				if p.Code == code && p.RunOn == node {
 					s.confirm(node, p.Command)
@@ -166,14 +166,14 @@ func (s *site) runCommandsAfterUpgrade() {
 		return s.onAll(nodes, "solevip status | tee /dev/stderr | grep 'Nothing needs attention'")
 	})
 	s.expectVerified()
-	if s.awaitPair().writer != before.writer {
+	if s.awaitPair().primary != before.primary {
 		s.switchOver()
 	}
 }
 
 // expectVerified waits until the standby replicates from a primary that it has verified.
 func (s *site) expectVerified() {
-	standby := s.awaitPair().partner
+	standby := s.awaitPair().standby
 	var check string
 	switch s.engine.kind {
 	case nspawn.PostgreSQL:
@@ -193,7 +193,7 @@ func (s *site) expectSafeSettings() {
 	}
 	p := s.awaitPair()
 	query := s.engine.sql("select concat(@@global.binlog_format, @@global.tx_read_only + 0)")
-	for node, want := range map[string]string{p.writer: "ROW0", p.partner: "ROW1"} {
+	for node, want := range map[string]string{p.primary: "ROW0", p.standby: "ROW1"} {
 		s.await(node+" has "+want, func() error { return s.onAll([]string{node}, query+" | grep -x "+want) })
 	}
 }
@@ -264,7 +264,7 @@ func (s *site) upgradeInOneRun() {
 			s.must(json.Unmarshal([]byte(s.run(node, "cat /mnt/"+member+"-"+node+".json")), &status))
 			g := status.Groups[0]
 			ready := g.Verdict.State == api.StateReady
-			if (status.Version == version) != slices.Contains(upgraded, node) || !g.Held || !ready || g.Database.Partner != before.partner {
+			if (status.Version == version) != slices.Contains(upgraded, node) || !g.Held || !ready || g.Database.Standby != before.standby {
 				s.t.Errorf("before the upgrade of %s, %s runs %s and reports %+v, %+v", member, node, status.Version, g.Verdict, g.Database)
 			}
 		}

@@ -172,7 +172,7 @@ func (w *week) settled() (now shop) {
 		now = w.awaitShop()
 	} else {
 		p := w.awaitPair()
-		now = shop{p.writer, p.partner, p.epoch}
+		now = shop{p.primary, p.standby, p.epoch}
 	}
 	w.await("a failover is possible", func() error { return w.onAll(w.nodes, "solevip status --require-failover") })
 	return now
@@ -281,15 +281,15 @@ func (w *week) rebootWithSlowStart() {
 // maintain restarts the standby's daemon and reboots the primary while failovers are suspended.
 func (w *week) maintain() {
 	before := w.awaitPair()
-	w.t.Log(w.run(before.writer, "solevip maintenance on --for 30m --reason patching; solevip status"))
-	w.run(before.partner, "systemctl restart solevip")
+	w.t.Log(w.run(before.primary, "solevip maintenance on --for 30m --reason patching; solevip status"))
+	w.run(before.standby, "systemctl restart solevip")
 	after := w.awaitPair()
 	if after.epoch != before.epoch {
 		w.t.Fatalf("the pair went from %+v to %+v", before, after)
 	}
-	w.reboot(after.writer)
+	w.reboot(after.primary)
 	w.awaitWrites()
-	w.run(after.partner, "solevip maintenance off") // only then does the rebooted server rejoin
+	w.run(after.standby, "solevip maintenance off") // only then does the rebooted server rejoin
 	w.expectOneMove(after)
 }
 

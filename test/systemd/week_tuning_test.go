@@ -81,7 +81,7 @@ func (w *week) tuneAndHarden() {
 		w.t.Errorf("an operator was paged before the crash:\n%s", pages)
 	}
 	w.mayPage = true
-	w.killWriter()
+	w.killPrimary()
 	w.run(w.settled().backup, "solevip db rebuild orders")
 	w.settled()
 	w.must(w.onAll(w.members, dba.lenient))
@@ -100,7 +100,7 @@ func (w *week) awaitDrift(names string) {
 		w.await("the settings that differ are: "+names, func() error {
 			var got string
 			d, want := w.statusAt(node).Groups[0].Database, names
-			if node == d.Writer {
+			if node == d.Primary {
 				want = strings.Repeat(names, len(w.members)-1)
 			}
 			for _, p := range d.Server.Problems {

@@ -124,7 +124,7 @@ func TestDrops(t *testing.T) {
 	}
 	unicast := listen(t, l.b, conn.Options{Interface: "right", Peers: []netip.Addr{left}})
 	group := listen(t, l.b, conn.Options{Interface: "right"})
-	stranger := netip.MustParseAddr("192.0.2.9")
+	outsider := netip.MustParseAddr("192.0.2.9")
 	good := func(src, dst netip.Addr) []byte {
 		b, err := advert(50).Marshal(src, dst)
 		if err != nil {
@@ -143,7 +143,7 @@ func TestDrops(t *testing.T) {
 		forged{right2, conn.Group, 255, good(right2, conn.Group)},
 		forged{left, right, 254, good(left, right)},
 		forged{right2, right, 255, good(right2, right)},
-		forged{stranger, right, 255, good(stranger, right)},
+		forged{outsider, right, 255, good(outsider, right)},
 		// A checksum with another destination's pseudo-header.
 		forged{left, right, 255, good(left, conn.Group)},
 	)

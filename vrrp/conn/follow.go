@@ -23,7 +23,7 @@ var ErrNoInterface = errors.New("there is no such interface")
 // switches again which groups are wanted here.
 //
 // While there is no such interface, or no address on it that adverts can come from, nothing is sent
-// or heard. Whoever has a Follower calls Look when something may have changed; see [Watch].
+// or heard. Whoever has a Follower calls Refresh when something may have changed; see [Watch].
 type Follower struct {
 	asked Options
 
@@ -51,15 +51,15 @@ func Follow(o Options) (*Follower, error) {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
 	f := &Follower{asked: o, next: make(chan struct{}), past: Stats{Dropped: map[Reason]uint64{}}}
-	f.Look()
+	f.Refresh()
 	if f.conn == nil && !errors.Is(f.why, ErrNoInterface) && !errors.Is(f.why, ErrNoSource) {
 		return nil, f.why
 	}
 	return f, nil
 }
 
-// Look compares the interface with what it was, and listens anew if that is needed.
-func (f *Follower) Look() {
+// Refresh compares the interface with what it was, and listens anew if that is needed.
+func (f *Follower) Refresh() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.closed {
@@ -201,7 +201,7 @@ func (f *Follower) Run(ctx context.Context, take func(vrrp.Heard)) error {
 	}
 }
 
-// failed gives a socket up that can't be read, unless it was left already. The next Look opens another one.
+// failed gives a socket up that can't be read, unless it was left already. The next Refresh opens another one.
 func (f *Follower) failed(c *Conn, why error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -18,17 +18,17 @@ import (
 type follower struct {
 	*listener
 	*conn.Follower
-	stands chan standing
+	stands chan linkState
 }
 
-type standing struct {
+type linkState struct {
 	source netip.Addr
 	err    error
 }
 
 func follow(t *testing.T, ns string, o conn.Options) *follower {
 	t.Helper()
-	f := &follower{listener: &listener{heard: make(chan vrrp.Heard, 1024), stray: make(chan vrrp.Heard, 1024), log: &syncBuffer{}}, stands: make(chan standing, 64)}
+	f := &follower{listener: &listener{heard: make(chan vrrp.Heard, 1024), stray: make(chan vrrp.Heard, 1024), log: &syncBuffer{}}, stands: make(chan linkState, 64)}
 	o.Log = slog.New(slog.NewTextHandler(f.log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	within(t, ns, func() (err error) {
 		f.Follower, err = conn.Follow(o)
@@ -40,10 +40,10 @@ func follow(t *testing.T, ns string, o conn.Options) *follower {
 	ctx, cancel := context.WithCancel(context.Background())
 	var ended sync.WaitGroup
 	ended.Go(func() { within(t, ns, func() error { return f.Follower.Run(ctx, f.take) }) })
-	ended.Go(func() { f.Follow(ctx, func(source netip.Addr, err error) { f.stands <- standing{source, err} }) })
+	ended.Go(func() { f.Follow(ctx, func(source netip.Addr, err error) { f.stands <- linkState{source, err} }) })
 	ended.Go(func() {
 		within(t, ns, func() error {
-			conn.Watch(ctx, o.Log, func(a netip.Addr) bool { return a == vips[0] }, f.Look)
+			conn.Watch(ctx, o.Log, func(a netip.Addr) bool { return a == vips[0] }, f.Refresh)
 			return nil
 		})
 	})
@@ -58,7 +58,7 @@ func follow(t *testing.T, ns string, o conn.Options) *follower {
 // stand waits until the follower sends from an address, or can't because of an error.
 func (f *follower) stand(t *testing.T, what string, source netip.Addr, why error) {
 	t.Helper()
-	var last standing
+	var last linkState
 	for end := time.After(patience); ; {
 		select {
 		case last = <-f.stands:

@@ -175,7 +175,7 @@ func TestDropsOverIPv6(t *testing.T) {
 	l := newLink(t)
 	unicast := listen(t, l.b, conn.Options{Interface: "right", IPv6: true, Source: global2, Peers: []netip.Addr{global1}})
 	group := listen(t, l.b, conn.Options{Interface: "right", IPv6: true})
-	stranger := netip.MustParseAddr("2001:db8:1::9")
+	outsider := netip.MustParseAddr("2001:db8:1::9")
 	good := func(src, dst netip.Addr) []byte {
 		b, err := advert6(50).Marshal(src, dst)
 		if err != nil {
@@ -191,7 +191,7 @@ func TestDropsOverIPv6(t *testing.T) {
 		forged{left6, conn.Group6, 255, broken[:5]},
 		forged{right6, conn.Group6, 255, good(right6, conn.Group6)},
 		forged{global1, global2, 254, good(global1, global2)},
-		forged{stranger, global2, 255, good(stranger, global2)},
+		forged{outsider, global2, 255, good(outsider, global2)},
 		// A checksum with another destination's pseudo-header.
 		forged{global1, global2, 255, good(global1, conn.Group6)},
 		forged{global1, global2, 255, good(global1, global2)},

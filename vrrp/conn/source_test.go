@@ -107,8 +107,8 @@ func TestAnySource(t *testing.T) {
 	strict := listen(t, l.b, o)
 	o.AnySource = true
 	lenient := listen(t, l.b, o)
-	stranger := netip.MustParseAddr("192.0.2.9")
-	for i, p := range []forged{{stranger, right, 63, nil}, {stranger, right, 64, nil}, {left, right2, 255, nil}, {left, right, 255, nil}} {
+	outsider := netip.MustParseAddr("192.0.2.9")
+	for i, p := range []forged{{outsider, right, 63, nil}, {outsider, right, 64, nil}, {left, right2, 255, nil}, {left, right, 255, nil}} {
 		var err error
 		if p.payload, err = advert(uint8(i+1)).Marshal(p.src, p.dst); err != nil {
 			t.Fatal(err)

@@ -38,13 +38,13 @@ func Watch(ctx context.Context, log *slog.Logger, virtual func(netip.Addr) bool,
 		}
 	}()
 	defer func() { <-ended }()
-	for pause := lookPause; ; changed() {
+	for pause := refreshPause; ; changed() {
 		select {
 		case <-poked:
-			pause = lookPause
+			pause = refreshPause
 		case <-time.After(pause):
 			if err == nil {
-				pause = min(4*pause, longestLookPause)
+				pause = min(4*pause, longestRefreshPause)
 			}
 		case <-ctx.Done():
 			return
@@ -54,4 +54,4 @@ func Watch(ctx context.Context, log *slog.Logger, virtual func(netip.Addr) bool,
 
 // The interfaces are looked at even when the kernel said nothing: soon after a change, and then less and
 // less often, because that lists all their addresses.
-const lookPause, longestLookPause = 2 * time.Second, 30 * time.Second
+const refreshPause, longestRefreshPause = 2 * time.Second, 30 * time.Second

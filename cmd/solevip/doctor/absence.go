@@ -30,8 +30,8 @@ type Other struct {
 	Fence   Fence     // zero if no device was checked
 }
 
-// Standing is what is to be said of another node, once the ledger and all trials are put together.
-type Standing struct {
+// NodeState is what is to be said of another node, once the ledger and all trials are put together.
+type NodeState struct {
 	Node string
 	// Findings replace those of its paths and of its fence devices.
 	Findings []Finding
@@ -43,19 +43,19 @@ type Standing struct {
 	Gone bool
 }
 
-// Beats reports whether the ledger shows that a node's daemon runs.
-func Beats(s api.Status, node string) bool {
+// IsRenewing reports whether the ledger shows that a node's daemon runs.
+func IsRenewing(s api.Status, node string) bool {
 	n, known := inLedger(s, node)
-	return known && beats(n)
+	return known && isRenewing(n)
 }
 
 // Absent reports whether the ledger shows that a node's daemon does not take part.
 func Absent(s api.Status, node string) bool {
 	n, known := inLedger(s, node)
-	return known && !beats(n)
+	return known && !isRenewing(n)
 }
 
-func beats(n api.Machine) bool { return n.BeatAgeMS >= 0 && !n.Silent && !n.Fenced }
+func isRenewing(n api.Machine) bool { return n.RenewalAgeMS >= 0 && !n.Silent && !n.Fenced }
 
 // inLedger is a node as the ledger has it now. That is not known unless both nodes reach it.
 func inLedger(s api.Status, node string) (_ api.Machine, known bool) {
@@ -68,21 +68,21 @@ func inLedger(s api.Status, node string) (_ api.Machine, known bool) {
 
 // Judge has one finding for a node that is off, silent, stopped or on standby. Only a node that runs
 // keeps a finding for each path. The status is zero where no daemon runs.
-func (o Other) Judge(s api.Status) Standing {
+func (o Other) Judge(s api.Status) NodeState {
 	n, known := inLedger(s, o.Name)
-	absent := known && !beats(n)
+	absent := known && !isRenewing(n)
 	var sum Finding
 	// The trials are younger than the ledger, so an answer counts first.
 	switch {
-	case known && !absent && n.Standby == "", !known && (o.Contact == NotTried || o.Contact >= PortAccepts):
-		return Standing{Node: o.Name, Findings: slices.Concat(o.Paths, o.fence())}
+	case known && !absent && n.OutOfService == "", !known && (o.Contact == NotTried || o.Contact >= PortAccepts):
+		return NodeState{Node: o.Name, Findings: slices.Concat(o.Paths, o.fence())}
 	case known && !absent:
-		return o.running(o.line(Warning, said(s, problem.NewNodeOnStandby(n.Name, n.Standby))))
+		return o.running(o.line(Warning, said(s, problem.NewNodeOnStandby(n.Name, n.OutOfService))))
 	case o.Contact == DaemonAnswers:
 		return o.running(o.apart(n))
 	case o.Contact == PortAccepts:
 		sum = o.hangs()
-	case n.Standby != "" && !n.Fenced:
+	case n.OutOfService != "" && !n.Fenced:
 		sum = o.resting(n)
 	case o.Contact >= MachineAnswers:
 		sum = o.stopped(n, known)
@@ -98,7 +98,7 @@ func (o Other) Judge(s api.Status) Standing {
 	if cycle := said(s, api.Problem{Code: problem.NodeLeftOff, Node: o.Name}); cycle.What != "" && o.Contact <= NoAnswer {
 		sum.What += "; " + cycle.What
 	}
-	out := Standing{Node: o.Name, Findings: []Finding{sum}, Summary: sum.Code, Excused: known, Gone: true}
+	out := NodeState{Node: o.Name, Findings: []Finding{sum}, Summary: sum.Code, Excused: known, Gone: true}
 	// A device that fails matters until the node is proved off. One that works is shown only if it was
 	// asked just now, for lack of a daemon, and the summary does not quote it.
 	if quoted := o.Fence.Off && o.Contact == NoAnswer; o.Fence.Fails && sum.Code != problem.NodeFenced || s.Node == "" && !quoted {
@@ -119,9 +119,9 @@ func (o Other) fence() []Finding {
 }
 
 // running is for a node whose daemon runs, and does not serve. A path that fails is still news.
-func (o Other) running(sum Finding) Standing {
+func (o Other) running(sum Finding) NodeState {
 	failed := slices.DeleteFunc(slices.Concat(o.Paths, o.fence()), func(f Finding) bool { return f.Level == OK })
-	return Standing{Node: o.Name, Findings: append([]Finding{sum}, failed...), Summary: sum.Code}
+	return NodeState{Node: o.Name, Findings: append([]Finding{sum}, failed...), Summary: sum.Code}
 }
 
 // fenced says who proved a node off, and why.
@@ -150,7 +150,7 @@ func said(s api.Status, p api.Problem) api.Problem {
 
 // resting is a node on standby that does not beat. An operator took it out, so it is no problem.
 func (o Other) resting(n api.Machine) Finding {
-	p := problem.NewNodeOnStandby(n.Name, n.Standby)
+	p := problem.NewNodeOnStandby(n.Name, n.OutOfService)
 	p.What, p.Remedy = p.What+", and is not responding", "when the work is done, start the machine and its daemon, then"
 	if o.Contact >= MachineAnswers {
 		p.Remedy = "when the work is done, start its daemon, then"
@@ -195,7 +195,7 @@ func (o Other) stopped(n api.Machine, known bool) Finding {
 // silent is a node that does not beat, and of which nothing else was heard. Nothing proves it off.
 func (o Other) silent(n api.Machine) Finding {
 	p, level := problem.NewNodeSilent(o.Name), Problem
-	if n.BeatAgeMS < 0 {
+	if n.RenewalAgeMS < 0 {
 		p.What = o.Name + " has never joined the cluster"
 	}
 	switch {

@@ -65,12 +65,12 @@ func TestANodeThatIsAwayIsOneFinding(t *testing.T) {
 		{"silent is not off", silent, NoAnswer, on, true, []string{"problem peer db2: db2 is not responding, and its machine is unreachable; check that the machine is up..."}},
 		{"silent, and the device says off", silent, NoAnswer, off, true, []string{"problem peer db2: db2 is not responding, and its fence device reports power off..."}},
 		{"a broken device is a fault of its own", silent, NoAnswer, broken, true, []string{"problem peer db2: db2 is not responding...", "problem fence db2: no fencing level..."}},
-		{"never seen", seenFrom(api.Machine{BeatAgeMS: -1}), NoAnswer, on, true, []string{"problem peer db2: db2 has never joined the cluster, and its machine is unreachable..."}},
+		{"never seen", seenFrom(api.Machine{RenewalAgeMS: -1}), NoAnswer, on, true, []string{"problem peer db2: db2 has never joined the cluster, and its machine is unreachable..."}},
 		{"stopped", silent, NobodyListens, on, true,
 			[]string{"warning peer db2: the daemon is not running: nothing listens at 10.0.0.6:7420; start the daemon: systemctl start solevip"}},
 		{"stopped, with the ledger elsewhere", silent, MachineAnswers, on, true, []string{"warning peer db2: the machine is up, but the daemon is not responding..."}},
 		{"frozen", silent, PortAccepts, on, true, []string{"problem peer db2: the daemon accepts connections, but is not responding..."}},
-		{"on standby, and switched off", seenFrom(api.Machine{Silent: true, Standby: "ann: disks"}), NoAnswer, off, true,
+		{"on standby, and switched off", seenFrom(api.Machine{Silent: true, OutOfService: "ann: disks"}), NoAnswer, off, true,
 			[]string{"warning peer db2: db2 is out of service (set by ann: disks), and is not responding; when the work is done, start the machine and its daemon, then: solevip node online db2"}},
 		{"without a quorum, the ledger is old news", stale, NoAnswer, on, false, []string{"problem peer db2: is unreachable, and this node can't read the ledger to find..."}},
 		{"without a daemon, the device tells", api.Status{}, NoAnswer, off, false, []string{"problem peer db2: is unreachable, and its fence device reports power off..."}},
@@ -88,7 +88,7 @@ func TestANodeThatIsAwayIsOneFinding(t *testing.T) {
 func TestOnlyANodeThatRunsHasItsPathsBlamed(t *testing.T) {
 	paths := append(deadPaths(true), Callback{Peer: "db2"}.Judge())
 	blamed := []string{"problem peer db2: the daemon is running, but can't be reached...", "problem peer db2: can't be reached for copies...", "problem adverts db2: db2 runs, but..."}
-	judge := func(db2 api.Machine, c Contact) Standing {
+	judge := func(db2 api.Machine, c Contact) NodeState {
 		return Other{Name: "db2", Contact: c, Paths: paths}.Judge(seenFrom(db2))
 	}
 
@@ -97,7 +97,7 @@ func TestOnlyANodeThatRunsHasItsPathsBlamed(t *testing.T) {
 	if got.Excused || got.Gone || got.Summary != "" {
 		t.Errorf("a node that beats: %+v", got)
 	}
-	says(t, judge(api.Machine{Standby: "ann"}, DaemonAnswers).Findings, append([]string{"warning peer db2: db2 is out of service..."}, blamed...)...)
+	says(t, judge(api.Machine{OutOfService: "ann"}, DaemonAnswers).Findings, append([]string{"warning peer db2: db2 is out of service..."}, blamed...)...)
 	says(t, judge(api.Machine{Silent: true}, DaemonAnswers).Findings, append([]string{"warning peer db2: the daemon responds, but does not renew..."}, blamed...)...)
 }
 
@@ -132,7 +132,7 @@ func TestVerdictsAndProblemsAreSaidOnce(t *testing.T) {
 			off, own(problem.NewCannotFence("db1", "db2", "dead"), "a"),
 			own(api.Problem{Code: problem.FenceUnverified, Node: "db2", What: "test it"}, ""),
 		}
-		others := []Standing{Other{Name: "db2", Contact: NoAnswer}.Judge(s)}
+		others := []NodeState{Other{Name: "db2", Contact: NoAnswer}.Judge(s)}
 		says(t, Cluster(s, "1", nil, others), daemon, "warning group a: a is up on db1; no failover is possible: see peer db2")
 		says(t, Daemon(s, "1", nil)[:2], daemon, "warning group a: a is up on db1; no failover is possible: db2 was fenced or confirmed dead, and has not rejoined; find out...")
 	})

@@ -12,7 +12,7 @@ import (
 
 // Cluster judges what the node's daemon knows of the cluster, without what the standings of the
 // other nodes say. The command has a version, too, and has printed some warnings already.
-func Cluster(s api.Status, command string, told []string, others []Standing) []Finding {
+func Cluster(s api.Status, command string, told []string, others []NodeState) []Finding {
 	const about = "daemon"
 	rest := report{s, told, others}.findings()
 	out := []Finding{passed(about, "runs as "+s.Node)}

@@ -95,9 +95,9 @@ func (m Machine) processes() []process {
 			continue
 		}
 		dir := path.Join("proc", e.Name())
-		lives, err := fs.ReadLink(m.Files, path.Join(dir, "ns/net"))
+		namespace, err := fs.ReadLink(m.Files, path.Join(dir, "ns/net"))
 		p := process{pid: pid, name: m.read(path.Join(dir, "comm")), hidden: errors.Is(err, fs.ErrPermission)}
-		if !p.hidden && lives != own {
+		if !p.hidden && namespace != own {
 			continue
 		}
 		copy(p.args[:], strings.Split(m.read(path.Join(dir, "cmdline")), "\x00"))

@@ -60,10 +60,10 @@ func TestPlatform(t *testing.T) {
 }
 
 // The primary leaves the readers' group to its standby, but takes it when that is gone.
-func TestPrimaryIsNotUnfitForReaders(t *testing.T) {
+func TestPrimaryIsNotIneligibleForReaders(t *testing.T) {
 	var r report
 	r.Node, r.Groups = "db1", []api.Group{{Name: "readers", Role: "fault", Reason: "db2 serves the readers"}}
-	says(t, r.unfit(), "warning group readers: this node can't take over now...")
+	says(t, r.ineligible(), "warning group readers: this node can't take over now...")
 	r.Groups[0].Candidates = []api.Candidate{{Node: "db1", CanTakeOver: true}}
-	says(t, r.unfit())
+	says(t, r.ineligible())
 }

@@ -12,19 +12,19 @@ import (
 var (
 	// unfenceable problems are a node's, and the daemon repeats them for each of its groups.
 	unfenceable = []api.Code{
-		problem.FencePathBroken, problem.NoFenceDevice, problem.NotProvedOff, problem.NodeAwaited, problem.FormerDaemon, problem.WriterStranded,
+		problem.FencePathBroken, problem.NoFenceDevice, problem.NotProvedOff, problem.NodeAwaited, problem.FormerDaemon, problem.PrimaryStranded,
 	}
 	// detailed problems name a device's error or an address, which a verdict does not.
 	detailed = []api.Code{problem.FencePathBroken, problem.NoRouteToClients, problem.GatewayStale}
 	// absences say no more of a node than that it is out of service.
-	absences = []api.Code{problem.NodeSilent, problem.NodeFenced, problem.NodeOnStandby, problem.NodeNotJoined, problem.NodeLeftOff, problem.NoSpareVote}
+	absences = []api.Code{problem.NodeSilent, problem.NodeFenced, problem.NodeOutOfService, problem.NodeNotJoined, problem.NodeLeftOff, problem.NoSpareVote}
 )
 
 // report makes findings of a status's verdicts and problems, and says each thing once.
 type report struct {
 	api.Status
 	told   []string // sentences that the command has shown already
-	others []Standing
+	others []NodeState
 }
 
 // subject is what two problems have in common when they say the same.
@@ -51,7 +51,7 @@ func (r report) findings() []Finding {
 			rest = append(rest, p)
 		}
 	}
-	details := slices.Concat(contested(r.Groups), r.unfit(), databases(r.Node, r.Groups), r.lines(rest))
+	details := slices.Concat(contested(r.Groups), r.ineligible(), databases(r.Node, r.Groups), r.lines(rest))
 	return append(r.verdicts(details, disabled), details...)
 }
 
@@ -62,27 +62,27 @@ func (r report) level(p api.Problem) Level {
 	return Warning
 }
 
-func (r report) standing(node string) Standing {
-	if i := slices.IndexFunc(r.others, func(o Standing) bool { return o.Node == node }); i >= 0 {
+func (r report) nodeState(node string) NodeState {
+	if i := slices.IndexFunc(r.others, func(o NodeState) bool { return o.Node == node }); i >= 0 {
 		return r.others[i]
 	}
-	return Standing{}
+	return NodeState{}
 }
 
 // absence reports whether a problem only says that a node is out of service, as its own line does.
 func (r report) absence(p api.Problem) bool {
-	return r.standing(p.Node).Summary != "" && slices.Contains(absences, p.Code)
+	return r.nodeState(p.Node).Summary != "" && slices.Contains(absences, p.Code)
 }
 
 // saidElsewhere reports whether another finding has a problem, or makes it moot.
 func (r report) saidElsewhere(p api.Problem) bool {
-	own, other := p.ReportedBy == r.Node, r.standing(p.Node)
+	own, other := p.ReportedBy == r.Node, r.nodeState(p.Node)
 	switch p.Code {
 	case problem.NoQuorum:
 		return !r.Quorum && (own || p.ReportedBy == "")
 	case problem.VoterUnreachable:
 		blocked := func(f Finding) bool { return f.Code == problem.PortBlocked }
-		return other.Gone || slices.ContainsFunc(r.others, func(o Standing) bool {
+		return other.Gone || slices.ContainsFunc(r.others, func(o NodeState) bool {
 			return (o.Node == p.Node || p.Node == r.Node) && slices.ContainsFunc(o.Findings, blocked)
 		})
 	case problem.AddressContested:
@@ -125,12 +125,12 @@ func (r report) about(p api.Problem) string {
 	return "daemon"
 }
 
-// unfit finds the groups that this node could not hold, where their verdicts don't say so.
-func (r report) unfit() []Finding {
+// ineligible finds the groups that this node could not hold, where their verdicts don't say so.
+func (r report) ineligible() []Finding {
 	var all byGroups
 	for _, g := range r.Groups {
 		if g.Role == "fault" && !g.CanTakeOver(r.Node) && g.Verdict.Cause.Node != r.Node && g.Verdict.State != api.StateDown {
-			all.add(g.Name, fault(Warning, problem.NodeUnfit, "", "this node can't take over now: "+g.Reason, "").of(r.Node))
+			all.add(g.Name, fault(Warning, problem.NodeIneligible, "", "this node can't take over now: "+g.Reason, "").of(r.Node))
 		}
 	}
 	return all.findings()
@@ -153,7 +153,7 @@ func (r report) verdicts(details []Finding, disabled map[subject]bool) (out []Fi
 		if disabled[subject{cause.Code, cause.Node, g.Name}] {
 			f.Level = Problem
 		}
-		if r.absence(cause) || has(details, cause) || has(r.standing(cause.Node).Findings, cause) {
+		if r.absence(cause) || has(details, cause) || has(r.nodeState(cause.Node).Findings, cause) {
 			f.Remedy, f.Command, f.RunOn = "", "", ""
 		}
 		out = append(out, f)

@@ -28,10 +28,10 @@ func (d *Director) scheduleChecks(ctx context.Context, held map[string]bool) {
 		stop, runs := d.running[c]
 		switch wanted := !c.HolderOnly || held[c.Server.Group]; {
 		case wanted && !runs:
-			life, cancel := context.WithCancel(ctx)
+			lifetime, cancel := context.WithCancel(ctx)
 			d.running[c] = cancel
 			was := *c.State
-			d.tasks.Go(func() { d.runCheck(life, c, was) })
+			d.tasks.Go(func() { d.runCheck(lifetime, c, was) })
 		case runs && !wanted:
 			stop()
 			delete(d.running, c)
@@ -79,7 +79,7 @@ func (d *Director) runCheck(ctx context.Context, c *Check, was balance.Check) {
 	if !sleep.For(ctx, rand.N(c.Warmup+1)) {
 		return
 	}
-	check.Run(ctx, func(s health.Standing) {
+	check.Run(ctx, func(s health.CheckState) {
 		post(func() {
 			c.State.Answered, c.State.Good, c.State.Delta = true, s.State == health.Good, s.Weight*s.Count
 			d.events = append(d.events, c.Server.Evaluate()...)

@@ -127,8 +127,8 @@ func findDangers(cl *snapshot.Cluster, groups iter.Seq[*snapshot.Group]) dangers
 func databaseDangers(cl *snapshot.Cluster, g *snapshot.Group, r database.Report, out dangers) {
 	name := g.LedgerName
 	in := cl.Record.Groups[name]
-	partner, _ := cl.Record.Nodes[in.Data.Partner].Server(name)
-	if !in.Writes() || !cl.Record.Current(in.Holder) || cl.Record.MayWrite(name, in.Data.Partner, partner.Life) != nil {
+	standby, _ := cl.Record.Nodes[in.Data.Standby].Server(name)
+	if !in.Writes() || !cl.Record.Current(in.Holder) || cl.Record.MayWrite(name, in.Data.Standby, standby.RunID) != nil {
 		out[danger{g.Name, unprovedKind, ""}] = ""
 	}
 	kind := databaseKind
@@ -147,13 +147,13 @@ func databaseDangers(cl *snapshot.Cluster, g *snapshot.Group, r database.Report,
 	}
 	switch {
 	case r.At == 0 || !in.Data.Known(): // db init may restart the server
-	case !r.Up && in.Data.Writer != cl.Self && status.ExpectedAway(cl) == cl.Self:
+	case !r.Up && in.Data.Primary != cl.Self && status.ExpectedAway(cl) == cl.Self:
 		kind = unprovedKind // an update may take its time, until the drain is stuck
 	case status.ServerIsDown(cl, g, r):
 		kind = serverDownKind
 	case !r.Up || r.Stop.Ordered:
 		kind = unprovedKind
-	case !r.Source.IsValid() && r.Failed == "" && r.Extra == nil && in.Data.Writer != cl.Self && in.Data.Partner != cl.Self:
+	case !r.Source.IsValid() && r.Failed == "" && r.Errant == nil && in.Data.Primary != cl.Self && in.Data.Standby != cl.Self:
 		kind = unprovedKind // nobody depends on it, and its first attempt to follow shows what it lacks
 	case len(warnings) > 0 && status.FurtherReplica(cl, g, r):
 		kind = replicaKind

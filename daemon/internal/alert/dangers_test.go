@@ -78,12 +78,12 @@ func TestThereIsNoFalseAllClear(t *testing.T) {
 }
 
 func TestTheLogOfADatabaseHasNoFalseAlarmAndNoFalseAllClear(t *testing.T) {
-	alone := arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db2"), Data: arbiter.Data{Writer: "db2", Epoch: 1}}
+	alone := arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db2"), Data: arbiter.Data{Primary: "db2", Epoch: 1}}
 	paired, detached := alone, alone
-	paired.Data.Partner, detached.Data.DetachedBy = "db1", "ann"
-	paired.Data.Life = "first"
+	paired.Data.Standby, detached.Data.DetachedBy = "db1", "ann"
+	paired.Data.RunID = "first"
 	restarted, rebooted := paired, paired
-	restarted.Data.Life, rebooted.Holder.Kernel = "former", "former"
+	restarted.Data.RunID, rebooted.Holder.Kernel = "former", "former"
 	up := database.Report{At: 1, State: dbstate.State{Up: true}}
 	down := database.Report{At: 1, State: dbstate.State{Problems: []dbstate.Problem{{Text: "it doesn't run", Breaks: true}}}}
 	crashed, stopping, unsafe := down, up, up
@@ -103,7 +103,7 @@ func TestTheLogOfADatabaseHasNoFalseAlarmAndNoFalseAllClear(t *testing.T) {
 	if said := status.DatabaseWarnings(cl, snap.Group("db"), up); said != nil {
 		t.Errorf("before the ledger is read: %q", said)
 	}
-	cl.Record.Nodes["db1"] = arbiter.Node{Boot: snapshottest.Boot("db1"), Servers: arbiter.Servers(map[string]arbiter.Served{"db": {Life: "first"}})}
+	cl.Record.Nodes["db1"] = arbiter.Node{Boot: snapshottest.Boot("db1"), Servers: arbiter.Servers(map[string]arbiter.Served{"db": {RunID: "first"}})}
 	g := snap.Group("db")
 	g.Server = &snapshot.Server{}
 	var was dangers
@@ -159,7 +159,7 @@ func TestADrainedNodesServerMayBeDownUntilTheDrainIsStuck(t *testing.T) {
 	for state, alarms := range map[arbiter.DrainState]bool{
 		arbiter.DrainWaiting: true, arbiter.DrainRunning: false, arbiter.DrainRecovering: false, arbiter.DrainUnhealthy: true,
 	} {
-		snap := snapshottest.New(arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db2"), Data: arbiter.Data{Writer: "db2", Epoch: 1}})
+		snap := snapshottest.New(arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db2"), Data: arbiter.Data{Primary: "db2", Epoch: 1}})
 		cl, g, is := snap.Cluster, snap.Group("db"), dangers{}
 		self := cl.Record.Nodes[cl.Self]
 		self.Drain = arbiter.Drain{State: state, At: time.Now().UnixMilli()}
@@ -187,7 +187,7 @@ func TestAFurtherReplicaRisksNoWrite(t *testing.T) {
 		"listed, but the standby": {"db1", "db1", false, databaseKind},
 		"writable":                {"db3", "db1", true, databaseKind},
 	} {
-		snap := snapshottest.New(arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db2"), Data: arbiter.Data{Writer: "db2", Epoch: 1, Partner: row.standby}})
+		snap := snapshottest.New(arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db2"), Data: arbiter.Data{Primary: "db2", Epoch: 1, Standby: row.standby}})
 		g, is := snap.Group("db"), dangers{}
 		g.Config.Async = strings.Fields(row.async)
 		state := dbstate.State{Up: true, Writable: row.writable, Source: netip.MustParseAddrPort("192.0.2.2:5432"), Problems: []dbstate.Problem{{Text: "delayed", Breaks: true}}}
@@ -214,7 +214,7 @@ func TestAReplicaMayStartSlowly(t *testing.T) {
 		"it hangs in a pair":   {"", starts, time.Minute, true},
 		"it is gone in a pair": {"", dbstate.State{}, restartTime, true},
 	} {
-		snap := snapshottest.New(arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db2"), Data: arbiter.Data{Writer: "db2", Epoch: 1, Partner: row.standby}})
+		snap := snapshottest.New(arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db2"), Data: arbiter.Data{Primary: "db2", Epoch: 1, Standby: row.standby}})
 		g, is, r := snap.Group("db"), dangers{}, database.Report{At: 1, State: row.state}
 		g.Server = &snapshot.Server{}
 		status.TrackServer(&g.Server.Tracker, snap.Cluster, g, r)

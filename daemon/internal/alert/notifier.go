@@ -78,13 +78,13 @@ func (n *Notifier) send(events ...notify.Event) {
 
 // Stepped notifies of a change after a step of a group's machine. Most steps change nothing, so it
 // calls routers only when it needs them.
-func (n *Notifier) Stepped(cl *snapshot.Cluster, group string, is *claim.View, unfit api.Problem, routers func() []snapshot.Router) {
-	if n == nil || unfit.Code == problem.ReasonChecksPending { // a check without a result is no fault yet
+func (n *Notifier) Stepped(cl *snapshot.Cluster, group string, is *claim.View, ineligible api.Problem, routers func() []snapshot.Router) {
+	if n == nil || ineligible.Code == problem.ReasonChecksPending { // a check without a result is no fault yet
 		return
 	}
-	was, looked := n.groups[group]
+	was, found := n.groups[group]
 	in := is.Group
-	role, why := status.Role(cl, true, is, unfit)
+	role, why := status.Role(cl, true, is, ineligible)
 	if was.Role == notify.Fault && role == notify.Backup && why.Code == problem.ReasonStopping {
 		role = was.Role // another attempt at a failed stop is no recovery
 	}
@@ -94,7 +94,7 @@ func (n *Notifier) Stepped(cl *snapshot.Cluster, group string, is *claim.View, u
 	if f.Holder == cl.Self || f.Holder == "" && in.Suspect.Node == cl.Self {
 		f.Blocked = status.Blocked(cl, in).String() // every node sees it; the holder notifies, or else the suspect
 	}
-	if looked && was.Same(f) {
+	if found && was.Same(f) {
 		return
 	}
 	n.groups[group] = f
@@ -188,7 +188,7 @@ func (n *Notifier) Verdicts(snap *snapshot.Snapshot, files *rundir.Writer) {
 	away := status.ExpectedAway(cl)
 	for g, s := range status.Groups(snap, cl.Health.Quorum, nil) {
 		cause := s.Verdict.Cause
-		planned := away != "" && (cause.Node == away || cause.Code == problem.NoPartner)
+		planned := away != "" && (cause.Node == away || cause.Code == problem.NoStandby)
 		if g.Leftover {
 			continue
 		}

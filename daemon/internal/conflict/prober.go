@@ -17,8 +17,8 @@ import (
 type Network interface {
 	// Ask sends one probe for each address.
 	Ask(groups ...string) error
-	// Strangers delivers each other host that says it has one of them, until ctx ends.
-	Strangers(ctx context.Context, deliver func(group string, s claim.Stranger)) error
+	// AddressConflicts delivers each other host that says it has one of them, until ctx ends.
+	AddressConflicts(ctx context.Context, deliver func(group string, s claim.AddressConflict)) error
 }
 
 // Prober finds address conflicts. It sends the probes of many groups together, outside of the event
@@ -75,9 +75,9 @@ func (p *Prober) Run(ctx context.Context) {
 }
 
 // Listen delivers address conflicts until ctx ends.
-func (p *Prober) Listen(ctx context.Context, deliver func(group string, s claim.Stranger)) {
+func (p *Prober) Listen(ctx context.Context, deliver func(group string, s claim.AddressConflict)) {
 	for {
-		err := p.network.Strangers(ctx, deliver)
+		err := p.network.AddressConflicts(ctx, deliver)
 		if ctx.Err() != nil {
 			return
 		}

@@ -22,7 +22,7 @@ func (n *brokenNetwork) Ask(groups ...string) error {
 	return errors.New("link is down")
 }
 
-func (n *brokenNetwork) Strangers(context.Context, func(string, claim.Stranger)) error {
+func (n *brokenNetwork) AddressConflicts(context.Context, func(string, claim.AddressConflict)) error {
 	n.listens++
 	return errors.New("link is down")
 }

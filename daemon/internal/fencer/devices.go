@@ -195,7 +195,7 @@ func (d *Devices) keepsRunning(ctx context.Context, node string) bool {
 	}
 	sleep.For(ctx, d.TTL)
 	is := d.Client.Newest().Nodes[node]
-	return is.Boot == was.Boot && (is.Beat > was.Beat+1 || !is.Fenced && d.answers(ctx, node).Certain)
+	return is.Boot == was.Boot && (is.Renewals > was.Renewals+1 || !is.Fenced && d.answers(ctx, node).Certain)
 }
 
 // Busy reports whether a check was cut short because a fence needed the devices.

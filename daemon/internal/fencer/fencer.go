@@ -89,7 +89,7 @@ func (f *Fencer) Fence(a claim.Fence, permitted Permission, done Done) context.C
 	plan := f.devices.Plans[a.Suspect.Node]
 	req := f.request(fence.Shot{
 		Target: a.Suspect.Node, Boot: a.Suspect.String(), Node: f.devices.Self, Epoch: a.Epoch, Group: a.Group,
-	}, f.tracker.Record()).SilentSince(f.tracker.Record().Nodes[a.Suspect.Node].Beat)
+	}, f.tracker.Record()).SilentSince(f.tracker.Record().Nodes[a.Suspect.Node].Renewals)
 	if a.IfOff {
 		req = req.IfOff()
 	}
@@ -172,13 +172,13 @@ func (f *Fencer) RestorePower(a claim.RestorePower, permitted Permission, done D
 		f.devices.Client.TryRead(ctx)
 		req.Group, req.Epoch = a.Cut.Group, a.Cut.Epoch
 		guard := func() error { return f.mayRestore(ctx, req.Target, permitted) }
-		var r fence.Revived
+		var r fence.PowerOnResult
 		if a.Cut.IsZero() {
 			r = fence.SwitchOn(ctx, plan, req, guard, f.deviceLog)
 		} else {
 			r = fence.Restore(ctx, plan, req, fence.DeviceSet(a.Cut.Devices), a.Force, guard, f.deviceLog)
 		}
-		return claim.Revived{Suspect: a.Target, On: r.On, Commanded: r.Commanded, Method: r.Method, Detail: r.Detail}
+		return claim.PowerOnResult{Suspect: a.Target, On: r.On, Commanded: r.Commanded, Method: r.Method, Detail: r.Detail}
 	})
 }
 
@@ -233,7 +233,7 @@ func (f *Fencer) readAheadAt(cl *snapshot.Cluster, node string) time.Duration {
 		return sysclock.Never
 	}
 	p := cl.Pulses[node]
-	if p.Node.Fenced || f.readAhead[node] == p.Node.Beat {
+	if p.Node.Fenced || f.readAhead[node] == p.Node.Renewals {
 		return sysclock.Never
 	}
 	return max(p.ExpiresAt(cl.TTL, cl.Margin)-plan.Lead(), max(p.At, p.PromisedAt)+cl.TTL/2)
@@ -256,12 +256,12 @@ func (f *Fencer) ReadAhead(cl *snapshot.Cluster, wouldFence func(arbiter.Boot) b
 			continue
 		}
 		silent := cl.Pulses[n.Name].Node
-		f.readAhead[n.Name] = silent.Beat
+		f.readAhead[n.Name] = silent.Renewals
 		if !wouldFence(silent.Boot) {
 			continue
 		}
 		req := f.request(fence.Shot{Target: n.Name, Boot: silent.Boot.String(), Node: f.devices.Self}, cl.Record)
-		req = req.SilentSince(silent.Beat)
+		req = req.SilentSince(silent.Renewals)
 		f.mailbox.Go(func(ctx context.Context) {
 			if fence.ReadAhead(ctx, f.devices.Plans[req.Target], req) {
 				f.deviceLog.Debug(

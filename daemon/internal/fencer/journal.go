@@ -16,7 +16,7 @@ type journal struct {
 
 // attach makes a fence use the journal, unless its devices can't switch on.
 func (j journal) attach(req fence.Shot, plan *fence.Plan, cut arbiter.PowerCut) fence.Shot {
-	if plan.CanRevive() != nil {
+	if plan.CanPowerOn() != nil {
 		return req
 	}
 	return req.WithJournal(func(ctx context.Context, devices fence.DeviceSet) error {

@@ -38,15 +38,15 @@ func (l lifeProbe) renews(ctx context.Context) bool {
 	for {
 		recent, _ := mailbox.Ask(ctx, l.mailbox, func(now time.Duration) bool {
 			p := l.tracker.Snapshot(now).Pulses[l.node]
-			return now < p.At+2*claim.Beat(max(l.devices.TTL, p.Node.TTL()))
+			return now < p.At+2*claim.RenewInterval(max(l.devices.TTL, p.Node.TTL()))
 		})
 		switch is := l.devices.Client.Newest().Nodes[l.node]; {
 		case !recent || ctx.Err() != nil || is.Boot != was.Boot:
 			return false
-		case is.Beat > was.Beat+1:
+		case is.Renewals > was.Renewals+1:
 			return true
 		}
-		sleep.For(ctx, claim.Beat(l.devices.TTL)/8)
+		sleep.For(ctx, claim.RenewInterval(l.devices.TTL)/8)
 	}
 }
 

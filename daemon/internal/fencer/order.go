@@ -111,7 +111,7 @@ func (f *Fencer) carryOut(
 		return nil
 	}
 	// A device that can't switch on has no other test than a plain order.
-	isTest := asked.ThenOn || plan.CanRevive() != nil
+	isTest := asked.ThenOn || plan.CanPowerOn() != nil
 	if isTest && running { // the result is verified, so a device that has failed may try again
 		req = req.WithTrials(nil)
 	}
@@ -131,7 +131,7 @@ func (f *Fencer) carryOut(
 	// A failed order stays open until it is undone, because the power may still drop.
 	recorded := asked.ThenOn && c.off.Outcome == fence.Off && f.devices.Client.Agree(ctx, report) == nil
 	if asked.ThenOn {
-		restored, cut := make(chan claim.Revived, 1), trial.MayHaveCut()
+		restored, cut := make(chan claim.PowerOnResult, 1), trial.MayHaveCut()
 		f.mailbox.Post(func(time.Duration) { f.tests[o.Target.Node] = fenceTest{restored: restored, done: !cut} })
 		if cut {
 			c.on = awaitPower(ctx, restored)
@@ -142,7 +142,7 @@ func (f *Fencer) carryOut(
 		f.devices.Client.Conclude(ctx, report)
 	}
 	if asked.ThenOn && c.off.Outcome == fence.Off && c.on == nil {
-		c.on = &fence.Revived{Err: errors.New("the node was off before fencing began, so it stays off")}
+		c.on = &fence.PowerOnResult{Err: errors.New("the node was off before fencing began, so it stays off")}
 	}
 	return c
 }
@@ -152,7 +152,7 @@ type orderResult struct {
 	refused error // no device was touched
 	off     fence.Result
 	took    time.Duration
-	on      *fence.Revived
+	on      *fence.PowerOnResult
 }
 
 // report is the command that records the result in the ledger.

@@ -17,8 +17,8 @@ const TestTime = 90 * time.Second
 type Tests map[string]fenceTest
 
 type fenceTest struct {
-	restored chan<- claim.Revived // nil while the test needs the target off
-	done     bool                 // it has its answer, or needs none
+	restored chan<- claim.PowerOnResult // nil while the test needs the target off
+	done     bool                       // it has its answer, or needs none
 }
 
 // Pending reports whether a test has yet to get its target's power back.
@@ -32,7 +32,7 @@ func (ts Tests) Pending() bool {
 }
 
 // Answer lets each test go on for whose target there is a result.
-func (ts Tests) Answer(restored func(node string) (claim.Revived, bool)) {
+func (ts Tests) Answer(restored func(node string) (claim.PowerOnResult, bool)) {
 	for node, t := range ts {
 		if t.restored == nil || t.done {
 			continue
@@ -45,13 +45,13 @@ func (ts Tests) Answer(restored func(node string) (claim.Revived, bool)) {
 }
 
 // awaitPower returns what became of a tested node's power. It runs outside of the loop.
-func awaitPower(ctx context.Context, restored <-chan claim.Revived) *fence.Revived {
-	var e claim.Revived
+func awaitPower(ctx context.Context, restored <-chan claim.PowerOnResult) *fence.PowerOnResult {
+	var e claim.PowerOnResult
 	select {
 	case e = <-restored:
 	case <-ctx.Done():
 	}
-	on := fence.Revived{On: e.On, Method: e.Method, Detail: e.Detail}
+	on := fence.PowerOnResult{On: e.On, Method: e.Method, Detail: e.Detail}
 	if e.Suspect.IsZero() {
 		on.Detail = "no attempt was made yet; see solevip status"
 	}

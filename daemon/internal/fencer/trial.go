@@ -49,19 +49,19 @@ func (t orderTrial) verify(ctx context.Context) fence.Result {
 // renewals instead of time, because silence means nothing while the ledger stands still.
 func (t orderTrial) awaitSilence(ctx context.Context, target arbiter.Boot) problem.Problem {
 	self, was := t.devices.Self, t.devices.Client.Newest().Nodes
-	ttl, interval := max(t.devices.TTL, was[target.Node].TTL()), claim.Beat(t.devices.TTL)
+	ttl, interval := max(t.devices.TTL, was[target.Node].TTL()), claim.RenewInterval(t.devices.TTL)
 	for end := time.Now().Add(4 * ttl); ctx.Err() == nil && time.Now().Before(end); sleep.For(ctx, interval/8) {
 		switch is := t.devices.Client.Newest().Nodes; {
 		case is[target.Node].Boot.Kernel != target.Kernel:
 			return problem.Problem{}
 		case is[target.Node].Boot != target,
-			is[target.Node].Beat > was[target.Node].Beat+1: // one renewal may be agreed late
+			is[target.Node].Renewals > was[target.Node].Renewals+1: // one renewal may be agreed late
 			return problem.Problem{
 				Code: problem.FenceFalseOff,
 				What: "the device reports off, but " + target.Node + " keeps renewing its lease: the device may " +
 					"control another machine",
 			}
-		case is[self].Beat >= was[self].Beat+uint64(ttl/interval):
+		case is[self].Renewals >= was[self].Renewals+uint64(ttl/interval):
 			return problem.Problem{}
 		}
 	}

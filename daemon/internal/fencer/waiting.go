@@ -45,7 +45,7 @@ func (a AwaitedReader) begin(plan *fence.Plan, silent arbiter.Node, r arbiter.Re
 		f.mailbox.Post(func(now time.Duration) {
 			if a.rereadAt[node] = now + rereadPause; off {
 				f.deviceLog.Info("the fence device reports off, so the node gets no time to reconnect", "target", node)
-				f.tracker.Shared().NoteOff(node, silent.Beat)
+				f.tracker.Shared().NoteOff(node, silent.Renewals)
 			}
 		})
 	})

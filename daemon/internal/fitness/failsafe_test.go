@@ -14,18 +14,18 @@ import (
 
 func TestReadersStayThroughAnOutageOfTheLedger(t *testing.T) {
 	for _, self := range []string{"db1", "db2"} {
-		snap := snapshottest.New(arbiter.Group{Data: arbiter.Data{Writer: "db1", Partner: "db2", Life: "life"}})
+		snap := snapshottest.New(arbiter.Group{Data: arbiter.Data{Primary: "db1", Standby: "db2", RunID: "life"}})
 		cl, readers := snap.Cluster, snapshottest.Group("readers", arbiter.ProtectLease, "db1", "db2")
 		cl.Self, readers.Config.Reads, readers.Config.MaxLag = self, "db", 10*time.Second
 		cl.Record.Groups["readers"] = arbiter.Group{Holder: snapshottest.Boot("db2")}
 		reports := func(node string, applied uint64) {
-			n, facts := cl.Record.Nodes[node], proof.Facts{Up: true, Open: node == "db1", Applied: applied}
-			n.Servers = arbiter.Servers(map[string]arbiter.Served{"db": {Life: "life", Facts: facts.String()}})
+			n, facts := cl.Record.Nodes[node], proof.Facts{Up: true, Writable: node == "db1", Applied: applied}
+			n.Servers = arbiter.Servers(map[string]arbiter.Served{"db": {RunID: "life", Facts: facts.String()}})
 			cl.Record.Nodes[node] = n
 		}
-		during := func(when string, seconds int, want string, beating ...string) {
+		during := func(when string, seconds int, want string, renewing ...string) {
 			for range seconds {
-				snapshottest.Beat(cl, cl.Now+time.Second, beating...)
+				snapshottest.Renew(cl, cl.Now+time.Second, renewing...)
 				if p := cl.Pulses["db2"]; self == "db1" && p.At < cl.Now {
 					p.PromisedAt = cl.Now
 					cl.Pulses["db2"] = p

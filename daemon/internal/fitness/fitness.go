@@ -51,8 +51,8 @@ func Assess(cl *snapshot.Cluster, f Facts) problem.Problem {
 	if f.Checks.Manager != "" {
 		replica, f.Checks.Fault = problem.Problem{Code: problem.NotPromoted, What: f.Checks.Fault}, ""
 	}
-	standby := Standby(cl.Record, cl.Self)
-	fault := cmp.Or(f.Configured, standby, f.Fault(cl.Now), f.Readers)
+	outOfService := OutOfService(cl.Record, cl.Self)
+	fault := cmp.Or(f.Configured, outOfService, f.Fault(cl.Now), f.Readers)
 	// The first match is the reason that people see.
 	switch {
 	case f.Leftover:
@@ -61,12 +61,12 @@ func Assess(cl *snapshot.Cluster, f Facts) problem.Problem {
 		return problem.Problem{Code: problem.ReasonNotAMember, What: cl.Self + " is not a member of the group in the new configuration"}
 	case f.StuckHook != "":
 		return problem.Problem{Code: problem.ReasonHookHangs, What: f.StuckHook + " of a hook was killed, but hangs in the kernel"}
-	case standby != "":
-		return problem.Problem{Code: problem.NodeOnStandby, What: fault}
+	case outOfService != "":
+		return problem.Problem{Code: problem.NodeOutOfService, What: fault}
 	case fault != "":
-		return problem.Problem{Code: problem.NodeUnfit, What: fault}
+		return problem.Problem{Code: problem.NodeIneligible, What: fault}
 	case f.Drained:
-		return problem.Problem{Code: problem.NodeOnStandby, What: cl.Self + " is being drained"}
+		return problem.Problem{Code: problem.NodeOutOfService, What: cl.Self + " is being drained"}
 	case f.Started: // only a node that is starting waits for the rest
 	case f.StartDelay > 0:
 		return problem.Problem{Code: problem.ReasonStartDelay, What: fmt.Sprintf("the start delay of %v is not over", f.StartDelay)}
@@ -80,9 +80,9 @@ func Assess(cl *snapshot.Cluster, f Facts) problem.Problem {
 
 // Manager names the program, such as Patroni, that would make the local node fit by promoting its
 // replica. It is "" unless that is all that [Assess] has found.
-func Manager(unfit problem.Problem, checks []health.Standing) string {
+func Manager(ineligible problem.Problem, checks []health.CheckState) string {
 	for _, c := range checks {
-		if unfit.Code == problem.NotPromoted && c.Manager != "" {
+		if ineligible.Code == problem.NotPromoted && c.Manager != "" {
 			return c.Manager
 		}
 	}
@@ -106,9 +106,9 @@ func linkFault(now time.Duration, routers []snapshot.Router) string {
 	return ""
 }
 
-// Standby says that an operator took a node out of service, or is "".
-func Standby(r arbiter.Record, node string) string {
-	if why := r.Nodes[node].Standby; why != "" {
+// OutOfService says that an operator took a node out of service, or is "".
+func OutOfService(r arbiter.Record, node string) string {
+	if why := r.Nodes[node].OutOfService; why != "" {
 		return problem.NewNodeOnStandby(node, why).What
 	}
 	return ""
@@ -118,7 +118,7 @@ func Standby(r arbiter.Record, node string) string {
 // That has no switchover. The node takes part again as soon as no other member is known to be able to.
 func Drained(cl *snapshot.Cluster, group string, c *snapshot.GroupConfig) bool {
 	able := func(member string) bool {
-		return member != cl.Self && cl.Renews(member) && cl.Record.Nodes[member].WhyUnfit(group) == ""
+		return member != cl.Self && cl.Renews(member) && cl.Record.Nodes[member].WhyIneligible(group) == ""
 	}
 	drains := c.Protection == arbiter.ProtectVRRP && cl.Record.Nodes[cl.Self].Drain.State.Disrupts()
 	return drains && slices.ContainsFunc(c.Members, able)
@@ -135,22 +135,22 @@ func ForReaders(cl *snapshot.Cluster, g, db *snapshot.Group) string {
 	lags, next := false, ""
 	if db != nil {
 		data = cl.Record.Groups[db.LedgerName].Data
-		lags = Proof(cl, db).LagsForReaders(g.Config.MaxLag, cl.Record.Groups[g.LedgerName].Holder.Node == data.Writer)
+		lags = Proof(cl, db).LagsForReaders(g.Config.MaxLag, cl.Record.Groups[g.LedgerName].Holder.Node == data.Primary)
 		next = Proof(cl, db).NextForReaders(g.Config.MaxLag)
 	}
 	inService := func(node string) bool {
-		return Standby(cl.Record, node) == "" && !cl.Record.Nodes[node].Drain.State.Disrupts()
+		return OutOfService(cl.Record, node) == "" && !cl.Record.Nodes[node].Drain.State.Disrupts()
 	}
-	reader := data.Writer
-	if data.Partner != "" && !cl.Silent(data.Partner) && inService(data.Partner) && !lags {
-		reader = data.Partner
+	reader := data.Primary
+	if data.Standby != "" && !cl.Silent(data.Standby) && inService(data.Standby) && !lags {
+		reader = data.Standby
 	}
 	holder := cl.Record.Groups[g.LedgerName].Holder.Node
-	if next != "" && holder != data.Writer { // during a replacement they move only once
+	if next != "" && holder != data.Primary { // during a replacement they move only once
 		reader = next
 	}
-	inPair := holder != "" && (holder == data.Writer || holder == data.Partner)
-	if inPair && inService(holder) && (cl.Outdated(data.Writer) || cl.Outdated(data.Partner)) {
+	inPair := holder != "" && (holder == data.Primary || holder == data.Standby)
+	if inPair && inService(holder) && (cl.Outdated(data.Primary) || cl.Outdated(data.Standby)) {
 		reader = holder
 	}
 	switch {
@@ -158,9 +158,9 @@ func ForReaders(cl *snapshot.Cluster, g, db *snapshot.Group) string {
 		return ""
 	case reader == "":
 		return fmt.Sprintf("no primary has been chosen for %s yet", g.Config.Reads)
-	case lags && g.Config.MaxLag > 0 && data.Partner == cl.Self:
+	case lags && g.Config.MaxLag > 0 && data.Standby == cl.Self:
 		return fmt.Sprintf("the read-only VIP of %s belongs on the primary %s while the standby is not ready, or more than %v behind (max_lag)", g.Config.Reads, reader, g.Config.MaxLag)
-	case reader == data.Writer:
+	case reader == data.Primary:
 		return fmt.Sprintf("the read-only VIP of %s belongs on the primary %s while no standby is ready", g.Config.Reads, reader)
 	}
 	return fmt.Sprintf("the read-only VIP of %s belongs on the synchronous standby %s", g.Config.Reads, reader)
@@ -173,14 +173,14 @@ func FailsReaders(s snapshot.Server, maxLag time.Duration) bool {
 	return !r.Serves && (!r.Up || !r.Connected || maxLag > 0 && (!r.Applying || r.Lag > maxLag))
 }
 
-// Obstacle is [verdict.Node.Ineligible] for a node's entry in the ledger, or "".
+// Obstacle is [verdict.Node.IneligibleFor] for a node's entry in the ledger, or "".
 func Obstacle(cl *snapshot.Cluster, g *snapshot.Group, node string) string {
 	if cl.Record.Sealed() {
 		return problem.NewLedgerSealed().What
 	}
 	n := cl.Record.Nodes[node]
-	facts := verdict.Node{Standby: n.Standby, Barred: n.Barred, Unfit: map[string]string{g.Name: n.WhyUnfit(g.Name)}}
-	return facts.Ineligible(node, g.Name).What
+	facts := verdict.Node{OutOfService: n.OutOfService, Barred: n.Barred, Ineligible: map[string]string{g.Name: n.WhyIneligible(g.Name)}}
+	return facts.IneligibleFor(node, g.Name).What
 }
 
 // Successors names the other members that would take a group if the local node gave it up.

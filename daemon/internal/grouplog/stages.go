@@ -52,7 +52,7 @@ func (l *Log) begin(cl *snapshot.Cluster, take arbiter.Take) {
 		level, t.kind, why = slog.LevelInfo, "switchover", ""
 	case movedTo != "":
 		t.kind, why = "takeover", movedTo+", the target of the switchover, did not take over"
-	case cl.Record.Nodes[from].Standby != "":
+	case cl.Record.Nodes[from].OutOfService != "":
 		level, t.kind, why = slog.LevelInfo, "switchover", in.Why
 	case l.config.Reads != "": // the read-only VIP also moves without a fault
 		level, t.kind = slog.LevelInfo, "takeover"
@@ -125,7 +125,7 @@ func (l *Log) complete(cl *snapshot.Cluster, v *claim.View, ended *arbiter.Chang
 		args = append(args, "downtime", time.Duration(ended.WaitMS+ended.FenceMS+ended.PromoteMS)*time.Millisecond)
 	}
 	if data := v.Group.Data; data.Known() && !data.IsDetached() {
-		args = append(args, "sync_standby", cmp.Or(data.Partner, "none"))
+		args = append(args, "sync_standby", cmp.Or(data.Standby, "none"))
 	}
 	l.write(slog.LevelInfo, t.kind+" complete", args...)
 	l.takeover, l.failed = takeover{}, failure{}
@@ -180,7 +180,7 @@ func (l *Log) leave(cl *snapshot.Cluster, v *claim.View, why claim.Leaving) {
 		level, text = slog.LevelInfo, "making sure that the group is down and its services are demoted or stopped on this node"
 	case l.config.Protected() && cl.Now >= v.Deadline-cl.Margin:
 		level, text, next = slog.LevelError, "lease lost; stopping the group on this node", "check the network and the quorum: "+l.statusCommand()
-	case why.Code == problem.ReasonDaemonStopping, why.Code == problem.NodeOnStandby, why.Code == problem.ReasonNotAMember,
+	case why.Code == problem.ReasonDaemonStopping, why.Code == problem.NodeOutOfService, why.Code == problem.ReasonNotAMember,
 		why.Code == problem.ReasonVRRPBackup, why.Code != "" && l.config.Reads != "":
 		level = slog.LevelInfo
 	case t.underWay():

@@ -44,7 +44,7 @@ func (w *Stopwatch) Stalls(now time.Duration, stalled, hangs bool) {
 	if !stalled {
 		w.stall = stall{}
 	} else if w.stall.At == 0 {
-		w.stall = stall{now, hangs || w.last.lateBeat}
+		w.stall = stall{now, hangs || w.last.lateRenewal}
 	}
 }
 
@@ -105,7 +105,7 @@ func (s Saved) Stopwatch(boot arbiter.Boot, group string) Stopwatch {
 	if !ongoing || s.Boot != boot {
 		return Stopwatch{}
 	}
-	last := sighting{group: one.Entry, pulse: one.Pulse, lateBeat: true}
+	last := sighting{group: one.Entry, pulse: one.Pulse, lateRenewal: true}
 	return Stopwatch{started: true, outage: &one.Outage, leaving: one.Leaving, last: last}
 }
 

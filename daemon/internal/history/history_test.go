@@ -19,11 +19,11 @@ func TestATakeoverIsTimedAndPublishedUntilThereIsAnAnswer(t *testing.T) {
 	p := NewPublisher(time.Minute, false, NewFailures([]string{"db"}))
 	var w Stopwatch
 	observe := func(second time.Duration, entry arbiter.Group, serves bool) {
-		snapshottest.Beat(cl, second*time.Second, "db1")
+		snapshottest.Renew(cl, second*time.Second, "db1")
 		cl.Record.Groups["db"] = entry
 		p.Observe(cl, &w, "db", serves)
 	}
-	snapshottest.Beat(cl, time.Second, "db2")
+	snapshottest.Renew(cl, time.Second, "db2")
 	observe(1, arbiter.Group{Epoch: 1, Holder: db2}, false)
 	observe(5, arbiter.Group{Epoch: 2, Holder: db1, Suspect: db2}, false)
 	if o := w.Outage(); !o.Ongoing || o.Why != "db2 stopped responding" {
@@ -53,7 +53,7 @@ func TestASnapshotDoesNotFollowTheFailures(t *testing.T) {
 	}
 }
 
-func TestServicesArePublishedOnceAndShownWhileTheirNodeBeats(t *testing.T) {
+func TestServicesArePublishedOnceAndShownWhileTheirNodeRenews(t *testing.T) {
 	snap, p, services := snapshottest.New(arbiter.Group{}), NewPublisher(time.Minute, false, NewFailures(nil)), NewServices(nil)
 	cl, g := snap.Cluster, snap.Group("db")
 	g.Services.Items = []service.ItemReport{{Kind: service.KindAddresses}}
@@ -75,7 +75,7 @@ func TestServicesArePublishedOnceAndShownWhileTheirNodeBeats(t *testing.T) {
 		t.Errorf("the loop wakes when idle: %v; when hurried: %v", idle, hurried)
 	}
 	cl.Self = "db2"
-	snapshottest.Beat(cl, time.Second, "db1")
+	snapshottest.Renew(cl, time.Second, "db1")
 	if got := services.Snapshot(cl, nil)["db1"]["db"].Items; len(got) != 1 || got[0].State != service.Running {
 		t.Errorf("db2 sees %+v", got)
 	}

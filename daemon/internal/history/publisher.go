@@ -19,11 +19,11 @@ type Publisher struct {
 	short    bool          // see [arbiter.Publish]
 	failures *Failures
 
-	dueAt    time.Duration    // when the findings are compared with the ledger's again
-	lookedAt time.Duration    // when they were compared last
-	busy     bool             // a proposal is under way
-	changes  []arbiter.Change // not proposed yet
-	unsure   arbiter.History  // proposed, and not agreed yet
+	dueAt      time.Duration    // when the findings are compared with the ledger's again
+	comparedAt time.Duration    // when they were compared last
+	busy       bool             // a proposal is under way
+	changes    []arbiter.Change // not proposed yet
+	unsure     arbiter.History  // proposed, and not agreed yet
 
 	parsed arbiter.History  // the text of past
 	past   []arbiter.Change // avoids parsing it for every group
@@ -53,9 +53,9 @@ func (p *Publisher) Observe(cl *snapshot.Cluster, w *Stopwatch, group string, se
 		in = cl.Record.LastHeld(group, w.Addresses)
 	}
 	is := sighting{now: cl.Now, group: in, pulse: cl.Pulses[in.Holder.Node], suspectRuns: cl.Record.Current(in.Suspect)}
-	is.fences, is.lateBeat = cl.Record.Fences, w.last.lateBeat
-	if is.pulse.Node.Beat != w.last.pulse.Node.Beat || in.Holder != w.last.group.Holder {
-		is.lateBeat = is.pulse.At == is.pulse.Began || cl.Outage.Away(is.pulse.At, cl.TTL)
+	is.fences, is.lateRenewal = cl.Record.Fences, w.last.lateRenewal
+	if is.pulse.Node.Renewals != w.last.pulse.Node.Renewals || in.Holder != w.last.group.Holder {
+		is.lateRenewal = is.pulse.At == is.pulse.Began || cl.Outage.Away(is.pulse.At, cl.TTL)
 	}
 	if cl.Outage.Away(cl.Now, cl.TTL) && p.missed(cl, w, group) {
 		w.started = false
@@ -92,15 +92,15 @@ func (p *Publisher) Observe(cl *snapshot.Cluster, w *Stopwatch, group string, se
 	return ended
 }
 
-// lateBeats is more beats than a node has under way when the ledger stops.
-const lateBeats = 8
+// lateRenewals is more beats than a node has under way when the ledger stops.
+const lateRenewals = 8
 
 // missed reports whether the group may have been up while this node was without the ledger, or its
 // daemon was stopped. What the stopwatch saw before that is of no use then.
 func (p *Publisher) missed(cl *snapshot.Cluster, w *Stopwatch, group string) bool {
 	o, holder := w.outage, w.last.group.Holder.Node
 	if o == nil || o.Why == "" {
-		return holder != cl.Self && cl.Record.Nodes[holder].Beat > w.last.pulse.Node.Beat+lateBeats
+		return holder != cl.Self && cl.Record.Nodes[holder].Renewals > w.last.pulse.Node.Renewals+lateRenewals
 	}
 	if p.parsed != cl.Record.History {
 		p.parsed, p.past = cl.Record.History, cl.Record.History.Changes()
@@ -114,19 +114,19 @@ func (p *Publisher) missed(cl *snapshot.Cluster, w *Stopwatch, group string) boo
 // That is so at each of this node's beats, and when any node's list of groups that are down has
 // changed.
 func ConcernsAll(cl *snapshot.Cluster, was arbiter.Record) bool {
-	beaten := was.Nodes[cl.Self].Beat != cl.Record.Nodes[cl.Self].Beat
+	renewed := was.Nodes[cl.Self].Renewals != cl.Record.Nodes[cl.Self].Renewals
 	downChanged := !maps.EqualFunc(was.Nodes, cl.Record.Nodes, func(a, b arbiter.Node) bool { return a.Down == b.Down })
-	return beaten || downChanged
+	return renewed || downChanged
 }
 
 // Hurry makes the findings due at once. A short pause lets groups that fail together share a
 // proposal.
-func (p *Publisher) Hurry() { p.dueAt = min(p.dueAt, p.lookedAt+100*time.Millisecond) }
+func (p *Publisher) Hurry() { p.dueAt = min(p.dueAt, p.comparedAt+100*time.Millisecond) }
 
 // Wake returns when hurried findings are due, if that is still to come. The regular looks need no
 // timer of their own.
 func (p *Publisher) Wake(now time.Duration) (at time.Duration, ok bool) {
-	return p.dueAt, now < p.dueAt && p.dueAt < p.lookedAt+p.every
+	return p.dueAt, now < p.dueAt && p.dueAt < p.comparedAt+p.every
 }
 
 func (p *Publisher) isDown(r *arbiter.Record, node, group string) bool {
@@ -162,7 +162,7 @@ func (p *Publisher) Due(cl *snapshot.Cluster) bool {
 // Command returns the command that publishes the news, if there are any. The caller proposes it,
 // and then calls [Publisher.Answered].
 func (p *Publisher) Command(cl *snapshot.Cluster, found api.Findings, services []byte) (c arbiter.Publish, ok bool) {
-	p.lookedAt, p.dueAt = cl.Now, cl.Now+p.every
+	p.comparedAt, p.dueAt = cl.Now, cl.Now+p.every
 	p.unsure, p.changes = p.unsure.Append(arbiter.HistoryOf(p.changes...)), nil
 	c = arbiter.Publish{Node: cl.Self, Findings: findings.Encode(found, p.failures.pack(), services, cl.Boot), History: p.unsure, Short: p.short}
 	if c.History == "" && c.Findings == cl.Record.Findings[c.Node] || cl.Record.Outdated() {

@@ -30,9 +30,9 @@ type sighting struct {
 	formerRuns bool
 	// unclean is why the node that lost the group last could not stop it, or "".
 	unclean arbiter.Unclean
-	// lateBeat says that the holder's last beat may be much older than the pulse shows.
-	lateBeat bool
-	fences   []arbiter.Fence
+	// lateRenewal says that the holder's last beat may be much older than the pulse shows.
+	lateRenewal bool
+	fences      []arbiter.Fence
 }
 
 // Stopwatch times the outages of one group. The zero value is ready.
@@ -132,7 +132,7 @@ func (w *Stopwatch) start(is sighting) {
 // begin starts an outage: now if the holder reported it, or else at the holder's last beat.
 func (w *Stopwatch) begin(was, is sighting, silent bool) {
 	o := &outage{Began: is.now, Stall: cmp.Or(w.upStall, w.stall)}
-	o.From, o.Partial = was.group.Holder.Node, was.lateBeat
+	o.From, o.Partial = was.group.Holder.Node, was.lateRenewal
 	o.OldFences, _ = was.failedFences(was.group.Holder)
 	switch {
 	case silent || is.group.Holder != was.group.Holder && !is.released(o.From):
@@ -158,7 +158,7 @@ func (o *outage) advance(was, is sighting) {
 	case o.Kind != string(api.ChangeFailover) && is.group.Reset == "" && (is.group.Fault || !is.released(holder.Node)):
 		// The new holder has failed, and may have had the group up without reporting it.
 		if o.From == "" {
-			o.Began, o.Since, o.Partial = was.pulse.At, 0, was.lateBeat
+			o.Began, o.Since, o.Partial = was.pulse.At, 0, was.lateRenewal
 		}
 		o.From, o.Evidence = holder.Node, ""
 		o.explain(holder.Node, is)

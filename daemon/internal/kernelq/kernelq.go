@@ -16,7 +16,7 @@ import (
 type Kernel interface {
 	Bind(permits ...claim.Permit) error
 	Unbind(groups ...string) error
-	Reconcile() (mended []string, err error)
+	Reconcile() (repaired []string, err error)
 	Changed(ctx context.Context) <-chan struct{}
 	Announce(ctx context.Context, groups ...string) error
 	WatchesAll() bool
@@ -180,8 +180,8 @@ func (q *Queue) do(ctx context.Context, jobs []job) {
 	case announceJob:
 		q.announce(ctx, groups, repeat)
 	case reconcileJob:
-		mended, err := q.kernel.Reconcile()
-		for _, m := range mended {
+		repaired, err := q.kernel.Reconcile()
+		for _, m := range repaired {
 			q.log.Warn("repaired VIPs, routes or firewall rules that did not match the lease", "mended", m)
 		}
 		if err != nil {

@@ -164,7 +164,7 @@ func (c *Client) Refresh(ctx context.Context) {
 
 // TryRead reads the ledger and delivers the record. It gives up after one renewal interval.
 func (c *Client) TryRead(ctx context.Context) {
-	ctx, done := c.within(ctx, claim.Beat(c.ttl))
+	ctx, done := c.within(ctx, claim.RenewInterval(c.ttl))
 	defer done()
 	if r, err := c.backend.Read(ctx); err == nil {
 		c.deliver(r)

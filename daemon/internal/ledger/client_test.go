@@ -57,15 +57,15 @@ func TestAnOutcomeIsProposedUntilThereIsAnAnswer(t *testing.T) {
 
 func TestCommandsThatTellWhenAreStamped(t *testing.T) {
 	for _, c := range []arbiter.Command{
-		arbiter.Intent{}, arbiter.Clear{}, arbiter.Report{}, arbiter.Attest{}, arbiter.Identify{}, arbiter.Order{}, arbiter.Maintain{}, arbiter.Unfence{}, arbiter.Revive{},
+		arbiter.Intent{}, arbiter.Clear{}, arbiter.Report{}, arbiter.Attest{}, arbiter.Identify{}, arbiter.Order{}, arbiter.Maintain{}, arbiter.Unfence{}, arbiter.ReportPowerOn{},
 		arbiter.Witness{}, arbiter.Cycle{}, arbiter.Cycled{},
 	} {
 		if got := Stamp(c); reflect.TypeOf(got) != reflect.TypeOf(c) || reflect.ValueOf(got).FieldByName("At").Int() == 0 {
 			t.Errorf("%T came out as %T, %+v", c, got, got)
 		}
 	}
-	beat := arbiter.Beat{Boot: arbiter.Boot{Node: "db1"}}
-	if got := Stamp(beat); !reflect.DeepEqual(got, beat) {
+	renewal := arbiter.Renew{Boot: arbiter.Boot{Node: "db1"}}
+	if got := Stamp(renewal); !reflect.DeepEqual(got, renewal) {
 		t.Errorf("a beat, which has no time, came out as %+v", got)
 	}
 }

@@ -20,7 +20,7 @@ func Stamp(command arbiter.Command) arbiter.Command {
 	case arbiter.Report:
 		c.At, c.Detail = now, printable.Shorten(c.Detail, maxDetail)
 		return c
-	case arbiter.Revive:
+	case arbiter.ReportPowerOn:
 		c.At, c.Detail = now, printable.Shorten(c.Detail, maxDetail)
 		return c
 	case arbiter.Witness:
@@ -62,10 +62,10 @@ func Stamp(command arbiter.Command) arbiter.Command {
 	case arbiter.Cycle:
 		c.At = now
 		return c
-	case arbiter.Entrust:
+	case arbiter.AcceptLoss:
 		c.At = now
 		return c
-	case arbiter.Open:
+	case arbiter.SetPrimary:
 		c.At = now
 		return c
 	case arbiter.Seal:

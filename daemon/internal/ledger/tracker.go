@@ -93,7 +93,7 @@ func (t *Tracker) SetHealth(is snapshot.Health, log *slog.Logger) {
 		log.Warn("no quorum: this arbiter is not in contact with a majority of the nodes", "problem", why)
 	case was.Quorum && !is.Quorum && !t.holdsGroup():
 		log.Warn("no quorum: this node can't take over until the quorum is back", "problem", why)
-	case was.Quorum && !is.Quorum && t.state.Record.Nodes[t.state.Self].Heirs != "":
+	case was.Quorum && !is.Quorum && t.state.Record.Nodes[t.state.Self].Successors != "":
 		log.Warn("no quorum: this node keeps its groups only if the other members respond (failsafe mode); otherwise they go down when the lease expires", "problem", why)
 	case was.Quorum && !is.Quorum:
 		log.Warn("no quorum: this node's groups go down when the lease expires", "problem", why)

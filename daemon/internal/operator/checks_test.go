@@ -12,12 +12,12 @@ import (
 func TestFailsafeIsReadyOnlyAfterARenewalWasSeen(t *testing.T) {
 	cl := snapshottest.New(arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db2")}).Cluster
 	n := cl.Record.Nodes["db2"]
-	n.Heirs = arbiter.HeirsNamed("db1")
+	n.Successors = arbiter.SuccessorsNamed("db1")
 	cl.Record.Nodes["db2"] = n
 	if CheckFailsafe(cl, "db2") == nil {
 		t.Error("ready before the first renewal")
 	}
-	snapshottest.Beat(cl, time.Second, "db2", "db3")
+	snapshottest.Renew(cl, time.Second, "db2", "db3")
 	if err := CheckFailsafe(cl, "db2"); err != nil {
 		t.Error(err)
 	}
@@ -31,11 +31,11 @@ func TestFailsafeIsReadyOnlyAfterARenewalWasSeen(t *testing.T) {
 
 func TestAcceptLossFencesNoNodeInVain(t *testing.T) {
 	for detachedBy, refused := range map[string]bool{"": false, "ann": true} {
-		snap := snapshottest.New(arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db2"), Data: arbiter.Data{Writer: "db2", Epoch: 1, DetachedBy: detachedBy}})
+		snap := snapshottest.New(arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db2"), Data: arbiter.Data{Primary: "db2", Epoch: 1, DetachedBy: detachedBy}})
 		snap.Group("db").Config.Database = true
 		snap.Cluster.Now = snap.Cluster.SilentAt("db2")
 		q := Databases{Loop: fixedLoop{snap: snap}}
-		_, silent, err := q.prepareEntrust(t.Context(), api.EntrustRequest{Group: "db", To: "db1", Operator: "ann", Reason: "fire"})
+		_, silent, err := q.prepareAcceptLoss(t.Context(), api.AcceptLossRequest{Group: "db", To: "db1", Operator: "ann", Reason: "fire"})
 		if silent != "db2" || (err != nil) != refused {
 			t.Errorf("detached by %q: fences %q, error %v", detachedBy, silent, err)
 		}

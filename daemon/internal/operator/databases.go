@@ -83,15 +83,15 @@ func planDetach(cl *snapshot.Cluster, g *snapshot.Group, req api.DetachRequest) 
 	switch {
 	case !req.Forget && g.Server == nil:
 		return nil, &api.Error{What: fmt.Sprintf("group %s has no database in the configuration", req.Group), Hint: "put database: back into the group, then: solevip reload"}
-	case req.Writer != "" && req.Writer != in.Data.Writer:
-		return nil, &api.Error{What: fmt.Sprintf("%s is not the primary of %s any more", req.Writer, req.Group), Hint: "run the command again"}
+	case req.Primary != "" && req.Primary != in.Data.Primary:
+		return nil, &api.Error{What: fmt.Sprintf("%s is not the primary of %s any more", req.Primary, req.Group), Hint: "run the command again"}
 	case !req.Forget:
-	case in.Data.Writer != "" && !in.Data.IsDetached():
+	case in.Data.Primary != "" && !in.Data.IsDetached():
 		return nil, &api.Error{What: fmt.Sprintf("the database of %s is not detached", req.Group), Hint: "on every member: solevip db detach " + req.Group}
 	case g.Config.Database:
 		return nil, &api.Error{What: fmt.Sprintf("group %s still has a database in the configuration", req.Group), Hint: "take database: out of every node's configuration, then: solevip reload"}
 	default:
-		c = arbiter.Entrust{Node: cl.Self, Group: name, Epoch: in.Epoch, Operator: req.Operator, Reason: "db detach --forget"}
+		c = arbiter.AcceptLoss{Node: cl.Self, Group: name, Epoch: in.Epoch, Operator: req.Operator, Reason: "db detach --forget"}
 	}
 	if _, err := arbiter.Apply(cl.Record, c); err != nil {
 		return nil, &api.Error{What: err.Error(), Hint: "nothing was changed; solevip status shows what the group waits for"}
@@ -99,15 +99,15 @@ func planDetach(cl *snapshot.Cluster, g *snapshot.Group, req api.DetachRequest) 
 	return c, nil
 }
 
-// Entrust records an operator's statement that a node has the authoritative data. A silent writer
+// AcceptLoss records an operator's statement that a node has the authoritative data. A silent primary
 // is fenced first, because it may still be writing.
-func (q *Databases) Entrust(ctx context.Context, req api.EntrustRequest) error {
-	c, silent, err := q.prepareEntrust(ctx, req)
+func (q *Databases) AcceptLoss(ctx context.Context, req api.AcceptLossRequest) error {
+	c, silent, err := q.prepareAcceptLoss(ctx, req)
 	if err == nil && silent != "" {
 		if _, err = q.Fences.FenceOff(ctx, api.FenceOffRequest{
 			Node: silent, Operator: req.Operator, Reason: req.Reason,
 		}); err == nil {
-			c, _, err = q.prepareEntrust(ctx, req)
+			c, _, err = q.prepareAcceptLoss(ctx, req)
 		}
 	}
 	if err != nil {
@@ -119,9 +119,9 @@ func (q *Databases) Entrust(ctx context.Context, req api.EntrustRequest) error {
 	return nil
 }
 
-// CheckEntrust returns the error with which [Databases.Entrust] would refuse. It changes nothing.
-func (q *Databases) CheckEntrust(ctx context.Context, req api.EntrustRequest) error {
-	c, silent, err := q.prepareEntrust(ctx, req)
+// CheckAcceptLoss returns the error with which [Databases.AcceptLoss] would refuse. It changes nothing.
+func (q *Databases) CheckAcceptLoss(ctx context.Context, req api.AcceptLossRequest) error {
+	c, silent, err := q.prepareAcceptLoss(ctx, req)
 	switch {
 	case err != nil:
 	case !q.Client.HasLedger():
@@ -136,24 +136,24 @@ func (q *Databases) CheckEntrust(ctx context.Context, req api.EntrustRequest) er
 	return err
 }
 
-// prepareEntrust returns the command for a request, and the writer that must be fenced first, if
+// prepareAcceptLoss returns the command for a request, and the primary that must be fenced first, if
 // any.
-func (q *Databases) prepareEntrust(ctx context.Context, req api.EntrustRequest) (c arbiter.Entrust, silent string, err error) {
+func (q *Databases) prepareAcceptLoss(ctx context.Context, req api.AcceptLossRequest) (c arbiter.AcceptLoss, silent string, err error) {
 	cl, g, err := q.Loop.Group(ctx, req.Group)
 	if err != nil {
 		return c, "", err
 	}
-	c, err = planEntrust(cl, g, req)
+	c, err = planAcceptLoss(cl, g, req)
 	if err == nil {
 		err = refuseUnconfirmed(cl, c, g.Config.Protection)
 	}
-	if silent = silentWriter(cl, c.Group); err == nil && silent != "" {
+	if silent = silentPrimary(cl, c.Group); err == nil && silent != "" {
 		if _, refused := c.AfterFence(cl.Record); refused != nil { // the fence would be in vain
 			err = ledger.Explain(refused)
-		} else if heirs := cl.Record.Nodes[silent].Heirs; heirs.Exclude(cl.Self) {
+		} else if successors := cl.Record.Nodes[silent].Successors; successors.Exclude(cl.Self) {
 			err = &api.Error{
 				What: fmt.Sprintf("%s is not confirmed powered off, and %s can't tell whether it still serves in failsafe mode", silent, cl.Self),
-				Hint: fmt.Sprintf("run this command on %s, or first: solevip fence off %s --force; if that node is certainly off: solevip fence confirm %[2]s", heirs.Names()[0], silent),
+				Hint: fmt.Sprintf("run this command on %s, or first: solevip fence off %s --force; if that node is certainly off: solevip fence confirm %[2]s", successors.Names()[0], silent),
 			}
 		}
 	}
@@ -161,10 +161,10 @@ func (q *Databases) prepareEntrust(ctx context.Context, req api.EntrustRequest) 
 }
 
 // refuseUnconfirmed refuses to replace a silent primary under protection lease, where nothing powers it off.
-func refuseUnconfirmed(cl *snapshot.Cluster, c arbiter.Entrust, configured arbiter.Protection) error {
+func refuseUnconfirmed(cl *snapshot.Cluster, c arbiter.AcceptLoss, configured arbiter.Protection) error {
 	after, _ := arbiter.Apply(cl.Record, c) // the caller reports a refusal
 	g := after.Groups[c.Group]
-	node := cmp.Or(silentWriter(cl, c.Group), g.Suspect.Node)
+	node := cmp.Or(silentPrimary(cl, c.Group), g.Suspect.Node)
 	leased := g.Protection == arbiter.ProtectLease || configured == arbiter.ProtectLease // a restored ledger says fence
 	if !leased || g.Data.IsDetached() || node == "" || !cl.Silent(node) {
 		return nil
@@ -175,8 +175,8 @@ func refuseUnconfirmed(cl *snapshot.Cluster, c arbiter.Entrust, configured arbit
 	}
 }
 
-// silentWriter returns the node that the ledger has as the open writer if it is silent, or else "".
-func silentWriter(cl *snapshot.Cluster, group string) string {
+// silentPrimary returns the node that the ledger has as the open primary if it is silent, or else "".
+func silentPrimary(cl *snapshot.Cluster, group string) string {
 	g := cl.Record.Groups[group]
 	if g.Writes() && cl.Silent(g.Holder.Node) {
 		return g.Holder.Node
@@ -184,30 +184,30 @@ func silentWriter(cl *snapshot.Cluster, group string) string {
 	return ""
 }
 
-func planEntrust(cl *snapshot.Cluster, g *snapshot.Group, req api.EntrustRequest) (arbiter.Entrust, error) {
+func planAcceptLoss(cl *snapshot.Cluster, g *snapshot.Group, req api.AcceptLossRequest) (arbiter.AcceptLoss, error) {
 	if g == nil {
-		return arbiter.Entrust{}, &api.Error{What: fmt.Sprintf("no group is called %q", req.Group), Hint: "see solevip status"}
+		return arbiter.AcceptLoss{}, &api.Error{What: fmt.Sprintf("no group is called %q", req.Group), Hint: "see solevip status"}
 	}
 	name := g.LedgerName
 	in := cl.Record.Groups[name]
 	_, member := g.Config.Priority[req.To]
 	switch {
 	case !g.Config.Database && req.To != "" && g.Config.Member:
-		return arbiter.Entrust{}, &api.Error{What: fmt.Sprintf("group %s has no database in the configuration", req.Group), Hint: "write database: mariadb in the group, on every node, then: solevip reload"}
+		return arbiter.AcceptLoss{}, &api.Error{What: fmt.Sprintf("group %s has no database in the configuration", req.Group), Hint: "write database: mariadb in the group, on every node, then: solevip reload"}
 	case req.To != "" && !member:
-		return arbiter.Entrust{}, &api.Error{What: fmt.Sprintf("%q is not a member of group %s", req.To, req.Group), Hint: "the configuration lists the members"}
-	case req.First && in.Data.Writer != "":
-		return arbiter.Entrust{}, &api.Error{
-			What: fmt.Sprintf("%s is already initialized: %s was the last primary", req.Group, in.Data.Writer),
+		return arbiter.AcceptLoss{}, &api.Error{What: fmt.Sprintf("%q is not a member of group %s", req.To, req.Group), Hint: "the configuration lists the members"}
+	case req.First && in.Data.Primary != "":
+		return arbiter.AcceptLoss{}, &api.Error{
+			What: fmt.Sprintf("%s is already initialized: %s was the last primary", req.Group, in.Data.Primary),
 			Hint: "see solevip db status; to begin with another node's data: solevip db accept-loss " + req.Group,
 		}
 	case req.First && awaitsCopy(cl, g, req.To):
-		return arbiter.Entrust{}, &api.Error{What: fmt.Sprintf("%s has not reported its database server yet", req.To), Hint: "see solevip db status, and try again"}
+		return arbiter.AcceptLoss{}, &api.Error{What: fmt.Sprintf("%s has not reported its database server yet", req.To), Hint: "see solevip db status, and try again"}
 	}
-	if err := refuseIfPromised(cl, in.Data.Writer); err != nil {
-		return arbiter.Entrust{}, err
+	if err := refuseIfPromised(cl, in.Data.Primary); err != nil {
+		return arbiter.AcceptLoss{}, err
 	}
-	return arbiter.Entrust{Node: cl.Self, Group: name, Epoch: in.Epoch, To: req.To, Operator: req.Operator, Reason: req.Reason}, nil
+	return arbiter.AcceptLoss{Node: cl.Self, Group: name, Epoch: in.Epoch, To: req.To, Operator: req.Operator, Reason: req.Reason}, nil
 }
 
 // awaitsCopy reports whether a node has yet to report which copy its server has. The ledger would
@@ -217,7 +217,7 @@ func awaitsCopy(cl *snapshot.Cluster, g *snapshot.Group, node string) bool {
 		return false
 	}
 	reported, _ := cl.Record.Nodes[node].Server(g.LedgerName)
-	return reported.Life == "" && reported.Copy == ""
+	return reported.RunID == "" && reported.Copy == ""
 }
 
 // planRebuild chooses the source of a rebuild.
@@ -226,15 +226,15 @@ func (q *Databases) planRebuild(ctx context.Context, req api.RebuildRequest) (ap
 	if err != nil {
 		return api.RebuildAnswer{}, err
 	}
-	writer := cl.Record.Groups[g.LedgerName].Data.Writer
-	switch writer {
+	primary := cl.Record.Groups[g.LedgerName].Data.Primary
+	switch primary {
 	case "":
 		return api.RebuildAnswer{}, &api.Error{What: "no primary has been chosen yet for " + req.Group, Hint: "on the node that has the data: solevip db init " + req.Group}
 	case cl.Self:
 		return api.RebuildAnswer{}, &api.Error{What: fmt.Sprintf("%s is the primary, so it cannot be rebuilt", cl.Self), Hint: "run the command on the replica that needs the rebuild"}
 	}
-	backup := q.Copies != nil && q.Servers[req.Group].Backup != nil && !req.FromWriter
-	return api.RebuildAnswer{From: writer, Backup: backup}, nil
+	backup := q.Copies != nil && q.Servers[req.Group].Backup != nil && !req.FromPrimary
+	return api.RebuildAnswer{From: primary, Backup: backup}, nil
 }
 
 // CheckRebuild makes the checks with which [Databases.Rebuild] begins. It changes nothing.
@@ -296,14 +296,14 @@ func (q *Databases) Vouch(ctx context.Context, req api.VouchRequest) error {
 	return nil
 }
 
-// Extra shows the rows and statements that the status leaves out. Only the control socket asks.
-func (q *Databases) Extra(ctx context.Context, req api.ExtraRequest) (a api.ExtraAnswer, err error) {
+// Errant shows the rows and statements that the status leaves out. Only the control socket asks.
+func (q *Databases) Errant(ctx context.Context, req api.ErrantRequest) (a api.ErrantAnswer, err error) {
 	keeper, err := q.keeperNamed(ctx, req.Group)
 	if err != nil {
 		return a, err
 	}
-	if extra := keeper.Report().Extra; extra != nil && !extra.Rows.IsZero() {
-		a.Extra = status.LocateExtra(extra) + ": " + extra.Rows.Reveal()
+	if errant := keeper.Report().Errant; errant != nil && !errant.Rows.IsZero() {
+		a.Errant = status.LocateErrant(errant) + ": " + errant.Rows.Reveal()
 	}
 	for _, quote := range keeper.Quotes() {
 		a.Messages = append(a.Messages, quote.About+": "+quote.Message.Reveal())

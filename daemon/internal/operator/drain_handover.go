@@ -110,7 +110,7 @@ func (q *Drains) confirmSpared(ctx context.Context, repeats bool) error {
 	began := time.Now()
 	return q.await(ctx, renewalTime, func(s api.Status) string {
 		for _, n := range s.Nodes {
-			if n.BeatAgeMS >= time.Since(began).Milliseconds() {
+			if n.RenewalAgeMS >= time.Since(began).Milliseconds() {
 				return n.Name + " is not responding"
 			}
 		}
@@ -170,9 +170,9 @@ func (q *Drains) leaveStandby(ctx context.Context, group string) error {
 		if i < 0 {
 			return noSuchGroup(group).Error()
 		}
-		if d := s.Groups[i].Database; d.Partner == q.Self && d.Spare != "" {
+		if d := s.Groups[i].Database; d.Standby == q.Self && d.Spare != "" {
 			spare = d.Spare
-		} else if d.Partner == q.Self || d.Partner == "" {
+		} else if d.Standby == q.Self || d.Standby == "" {
 			return fmt.Sprintf("no replica is ready to replace %s as the synchronous standby of %s", q.Self, group)
 		}
 		return ""

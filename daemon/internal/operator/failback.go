@@ -60,7 +60,7 @@ func (fb *Failbacks) Plan(group string, f failback.Facts) (Failback, failback.Ob
 		return Failback{}, failback.Obstacle{Why: "a switchover is in progress", Passing: true}
 	case !doubt.IsZero(): // its code leads to the warning, which has the remedy
 		return Failback{}, failback.Obstacle{Why: doubt.What + doubt.Code.Tag()}
-	case !loss.IsZero() && (!f.Healthier(self) || p.writer.LeavesBehind != ""):
+	case !loss.IsZero() && (!f.Healthier(self) || p.primary.LeavesBehind != ""):
 		// A failing check outweighs a physical slot, but not the changes that a logical one still owes.
 		return Failback{}, failback.Obstacle{Why: loss.What + loss.Code.Tag(), Passing: lossMayPass}
 	case !f.Healthier(self) && !confdiff.SamePriorities(nodes[self].Shared, nodes[f.Holder].Shared, group):

@@ -21,13 +21,13 @@ func TestOnlyALogicalSlotKeepsAGroupOnFailingChecks(t *testing.T) {
 	}{{physical, 0, true}, {physical, 1, false}, {logical, 0, true}, {logical, 1, true}} {
 		synctest.Test(t, func(t *testing.T) {
 			snap := threeMembers(func(*proof.Facts, *arbiter.Node) {})
-			own := proof.Facts{Up: true, Open: true}
+			own := proof.Facts{Up: true, Writable: true}
 			own.Slots = proof.NewSlotReport(dbstate.Slots{List: []dbstate.Slot{row.slot}}, nil)
 			if row.slot == logical {
 				own.LeavesBehind = "a move loses debezium"
 			}
 			primary := snap.Cluster.Record.Nodes["db1"]
-			primary.Servers = arbiter.Servers(map[string]arbiter.Served{"db": {Life: "1", Facts: own.String()}})
+			primary.Servers = arbiter.Servers(map[string]arbiter.Served{"db": {RunID: "1", Facts: own.String()}})
 			snap.Cluster.Record.Nodes["db1"] = primary
 
 			loop := &deafLoop{fixedLoop: fixedLoop{snap: snap}}

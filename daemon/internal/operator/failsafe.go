@@ -51,7 +51,7 @@ func CheckFailsafe(cl *snapshot.Cluster, member string) error {
 	case cl.Promised(member):
 	case pulse.At == pulse.Began || cl.Silent(member):
 		return fmt.Errorf("%s has seen no recent lease renewal by %s", cl.Self, member)
-	case !slices.Contains(n.Heirs.Names(), cl.Self):
+	case !slices.Contains(n.Successors.Names(), cl.Self):
 		return fmt.Errorf("the lease of %s does not list %s for failsafe mode yet", member, cl.Self)
 	}
 	return nil

@@ -45,9 +45,9 @@ func (q *Fences) FenceOff(ctx context.Context, req api.FenceOffRequest) (api.Fen
 		return api.FenceOffAnswer{}, &api.Error{What: "no group of this cluster has a ledger, so solevip can't fence", Hint: "use the fence device's own tool"}
 	case req.Level < 0 || req.Level > plan.Levels():
 		return api.FenceOffAnswer{}, &api.Error{What: fmt.Sprintf("%s has no fence level %d", req.Node, req.Level), Hint: "see the levels in solevip fence status"}
-	case req.ThenOn && plan.CanRevive() != nil:
+	case req.ThenOn && plan.CanPowerOn() != nil:
 		return api.FenceOffAnswer{}, &api.Error{
-			What: fmt.Sprintf("%s could not be powered on again: %v", req.Node, plan.CanRevive()),
+			What: fmt.Sprintf("%s could not be powered on again: %v", req.Node, plan.CanPowerOn()),
 			Hint: "power the node off with solevip fence off " + req.Node + ", and power it on yourself",
 		}
 	}
@@ -94,11 +94,11 @@ func planOrder(cl *snapshot.Cluster, req api.FenceOffRequest, underWay []arbiter
 		return arbiter.Order{}, reconnecting(cl, req.Node)
 	}
 	c := arbiter.Order{
-		Boot: cl.Boot, Target: n.Boot, Seen: n.Beat, Force: req.Force, Operator: req.Operator, Reason: req.Reason,
+		Boot: cl.Boot, Target: n.Boot, Seen: n.Renewals, Force: req.Force, Operator: req.Operator, Reason: req.Reason,
 	}
 	c.Force = c.Force || n.Fenced // it keeps a node off that would be switched on again
 	if f, open := cl.Record.OpenFence(req.Node); open && cl.Silent(f.By.Node) {
-		c.Rival = arbiter.Rival{Boot: f.By, Beat: cl.Record.Nodes[f.By.Node].Beat}
+		c.Rival = arbiter.Rival{Boot: f.By, Renewals: cl.Record.Nodes[f.By.Node].Renewals}
 	}
 	return c, nil
 }
@@ -172,7 +172,7 @@ func (q *Fences) FenceConfirm(ctx context.Context, req api.ConfirmRequest) error
 	if q.Reachable != nil && !t.back && q.Reachable(ctx, req.Node) {
 		return alive(req.Node, "the machine responds on the cluster port")
 	}
-	attest := arbiter.Attest{Node: q.Self, Target: t.boot, Seen: t.beat, Operator: req.Operator, Reason: req.Reason}
+	attest := arbiter.Attest{Node: q.Self, Target: t.boot, Seen: t.renewals, Operator: req.Operator, Reason: req.Reason}
 	if req.DryRun {
 		return q.Client.Try(ctx, attest)
 	}
@@ -185,9 +185,9 @@ func (q *Fences) FenceConfirm(ctx context.Context, req api.ConfirmRequest) error
 
 // deadBoot is the boot that an operator confirms as dead.
 type deadBoot struct {
-	boot arbiter.Boot
-	beat uint64
-	back bool // the node is back with a new boot
+	boot     arbiter.Boot
+	renewals uint64
+	back     bool // the node is back with a new boot
 }
 
 // looksDead finds the boot that the operator means, and refuses if it still seems to run. The beats
@@ -200,7 +200,7 @@ func looksDead(snap *snapshot.Snapshot, node string, ignored ...string) (deadBoo
 		if sign := advertOf(snap, node, former, ignored); sign != "" {
 			return deadBoot{}, alive(node, sign)
 		}
-		return deadBoot{former, n.Beat, true}, nil
+		return deadBoot{former, n.Renewals, true}, nil
 	}
 	seen, silent := cl.Pulses[node].At, cl.SilentAt(node)
 	switch {
@@ -214,7 +214,7 @@ func looksDead(snap *snapshot.Snapshot, node string, ignored ...string) (deadBoo
 	if sign := advertOf(snap, node, arbiter.Boot{}, ignored); sign != "" {
 		return deadBoot{}, alive(node, sign)
 	}
-	return deadBoot{former, n.Beat, false}, nil
+	return deadBoot{former, n.Renewals, false}, nil
 }
 
 // advertOf describes a recent advert that a node sent or may have sent, or is "". An advert from an

@@ -104,7 +104,7 @@ func (q *Ledger) LedgerUnseal(ctx context.Context, req api.SealRequest) error {
 // a group.
 func (q *Ledger) stillHere(ctx context.Context) (arbiter.Record, error) {
 	var before arbiter.Record
-	for until := time.Now().Add(2 * q.TTL); ; sleep.For(ctx, claim.Beat(q.TTL)/2) {
+	for until := time.Now().Add(2 * q.TTL); ; sleep.For(ctx, claim.RenewInterval(q.TTL)/2) {
 		r, err := q.Client.Read(ctx)
 		switch {
 		case err != nil:
@@ -114,7 +114,7 @@ func (q *Ledger) stillHere(ctx context.Context) (arbiter.Record, error) {
 		case !before.Sealed():
 			before = r
 		}
-		gone := slices.DeleteFunc(q.witnesses(r), func(node string) bool { return r.Nodes[node].Beat > before.Nodes[node].Beat })
+		gone := slices.DeleteFunc(q.witnesses(r), func(node string) bool { return r.Nodes[node].Renewals > before.Nodes[node].Renewals })
 		if len(gone) == 0 {
 			return r, nil
 		}

@@ -118,7 +118,7 @@ func (q *Moves) carryOut(ctx context.Context, group string, p move) (api.Switcho
 		q.Loop.Go(withdraw)
 	}
 	if errors.Is(err, errKept) && p.from.Data.Known() {
-		if why := q.awaitRefusal(ctx, group, p.writer, proof.Fresh+proof.Every); why != "" {
+		if why := q.awaitRefusal(ctx, group, p.primary, proof.Fresh+proof.Every); why != "" {
 			return answer, refusedMove(group, p, why)
 		}
 	}
@@ -136,7 +136,7 @@ type move struct {
 	// unproved says that it is refused for want of a proof that may yet come.
 	unproved bool
 	replaces bool        // the target must first become the synchronous standby
-	writer   proof.Side  // the holder's database server, when the move was planned
+	primary  proof.Side  // the holder's database server, when the move was planned
 	services bool        // the group has some
 	warning  api.Problem // an obstacle that does not refuse the move
 	pin      arbiter.Pin
@@ -161,7 +161,7 @@ func planWith(forecaster status.ForecastFunc, snap *snapshot.Snapshot, g *snapsh
 	from, to, err := chooseTarget(cl, g, forecast, req.To)
 	m := move{
 		from: from, to: to, limit: switchoverTime + g.Config.PromoteTime + g.Config.HandOverTime,
-		writer: fitness.Proof(cl, g).Side(from.Holder.Node), services: len(g.Config.Services) > 0,
+		primary: fitness.Proof(cl, g).Side(from.Holder.Node), services: len(g.Config.Services) > 0,
 	}
 	if !req.NoPin {
 		m.pin = pinFor(cl, g, to)
@@ -214,7 +214,7 @@ func refusedTarget(group, to string, why verdict.Cause) error {
 		hint = askAgain(group) + orForce
 	case why.Passing:
 		hint = askAgain(group)
-	case why.Code == problem.NodeUnfit:
+	case why.Code == problem.NodeIneligible:
 		hint = "fix that first, or add --force: if the target still can't take over, another node does"
 	case why.Code.Row().RefusesSwitchover:
 		hint += orForce
@@ -257,7 +257,7 @@ func chooseTarget(cl *snapshot.Cluster, g *snapshot.Group, forecast map[string]v
 			p, member := g.Config.Priority[n.Name]
 			weighted, _ := cl.Record.Nodes[n.Name].Rank(g.Name)
 			rank := preference(forecast[n.Name])<<8 + int(cmp.Or(weighted.Priority, p))
-			if n.Name == from.Data.Partner { // another member would have to replace it first
+			if n.Name == from.Data.Standby { // another member would have to replace it first
 				rank |= 0xff
 			}
 			if cl.Record.Nodes[n.Name].Drain.State.Disrupts() {
@@ -324,7 +324,7 @@ func (q *Moves) planWhenProved(ctx context.Context, req api.SwitchoverRequest) (
 // rehearse makes the check that the holder would make before it closes its database, but from the
 // daemons' reports. The target must apply a heartbeat that is yet to be written.
 func (q *Moves) rehearse(ctx context.Context, group string, p move) error {
-	if !p.writer.Reports {
+	if !p.primary.Reports {
 		return nil
 	}
 	cl, g, err := q.Loop.Group(ctx, group)
@@ -469,15 +469,15 @@ func askAgain(group string) string {
 	return "nothing has moved; wait for the cause to clear, or fix it, and try again; see " + problem.Solevip("db", "status", group)
 }
 
-// Standby takes a node out of service, or back into it.
-func (q *Moves) Standby(ctx context.Context, req api.StandbyRequest) error {
+// OutOfService takes a node out of service, or back into it.
+func (q *Moves) OutOfService(ctx context.Context, req api.OutOfServiceRequest) error {
 	if !q.Client.HasLedger() {
 		return &api.Error{What: "no group of this cluster has a ledger, so a node can't be marked out of service", Hint: "stop the daemon on " + req.Node}
 	}
 	if !q.Client.HasRecord() {
 		return errUnread
 	}
-	command := arbiter.Standby{Node: q.Self, Target: req.Node, On: req.On, Operator: req.Operator, Reason: req.Reason}
+	command := arbiter.OutOfService{Node: q.Self, Target: req.Node, On: req.On, Operator: req.Operator, Reason: req.Reason}
 	var served []status.ServedGroup
 	snap, err := q.Loop.Snapshot(ctx)
 	waits := err == nil && req.On // without a snapshot, nothing is waited for
@@ -502,7 +502,7 @@ func (q *Moves) Standby(ctx context.Context, req api.StandbyRequest) error {
 		awaitReplaced(ctx, q.Loop, req.Node, snap)
 	}
 	for _, g := range served {
-		if why := q.awaitRefusal(ctx, g.Name, g.Writer, g.HandOverTime+extraTime(q.Client.Newest(), g.Name)); why != "" {
+		if why := q.awaitRefusal(ctx, g.Name, g.Primary, g.HandOverTime+extraTime(q.Client.Newest(), g.Name)); why != "" {
 			return &api.Error{
 				What: fmt.Sprintf("%s is marked out of service, but still serves %s: %s", req.Node, g.Name, why),
 				Hint: "the group switches over as soon as possible; to cancel that: " + problem.Solevip("node", "online", req.Node),

@@ -49,7 +49,7 @@ func TestNobodyAliveIsConfirmedDead(t *testing.T) {
 		t.Error("nobody knows db9")
 	}
 	cl.Now = cl.SilentAt("db2")
-	if dead, err := looksDead(snap, "db2"); err != nil || dead.boot != snapshottest.Boot("db2") || dead.beat != 1 {
+	if dead, err := looksDead(snap, "db2"); err != nil || dead.boot != snapshottest.Boot("db2") || dead.renewals != 1 {
 		t.Errorf("a silent node: %+v, %v", dead, err)
 	}
 }
@@ -137,7 +137,7 @@ func (fixedLoop) ForceClaim(context.Context, string, time.Duration) (bool, error
 func TestAClaimThatWasNotForcedIsNotAwaited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		snap := snapshottest.New(arbiter.Group{})
-		snap.Group("db").Conflicts = []api.Stranger{{}}
+		snap.Group("db").Conflicts = []api.AddressConflict{{}}
 		q := Moves{Self: "db1", Loop: fixedLoop{snap: snap}, Client: ledger.NewClient(t.Context(), nil, time.Minute, nil, nil)}
 		if _, err := q.Switchover(t.Context(), api.SwitchoverRequest{Group: "db", Force: true}); err == nil || !strings.Contains(err.Error(), "no node holds") {
 			t.Errorf("returned %v", err)
@@ -147,7 +147,7 @@ func TestAClaimThatWasNotForcedIsNotAwaited(t *testing.T) {
 
 func TestARequestEndsWhenItsGroupIsGone(t *testing.T) {
 	q := Moves{Loop: fixedLoop{snap: snapshottest.New(arbiter.Group{})}}
-	if err := q.rehearse(t.Context(), "gone", move{writer: proof.Side{Reports: true}}); err == nil || !strings.Contains(err.Error(), "no group is called") {
+	if err := q.rehearse(t.Context(), "gone", move{primary: proof.Side{Reports: true}}); err == nil || !strings.Contains(err.Error(), "no group is called") {
 		t.Errorf("a dry run: %v", err)
 	}
 	if why := q.awaitRefusal(t.Context(), "gone", proof.Side{}, time.Minute); why != "" {
@@ -181,14 +181,14 @@ func TestAMoveFailsWithAnItemThatWaitsButNotWithAnOldError(t *testing.T) {
 	}
 }
 
-func TestNoLossIsAcceptedWhileAPromiseToTheWriterRuns(t *testing.T) {
-	snap := snapshottest.New(arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db2"), Data: arbiter.Data{Writer: "db2"}})
+func TestNoLossIsAcceptedWhileAPromiseToThePrimaryRuns(t *testing.T) {
+	snap := snapshottest.New(arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db2"), Data: arbiter.Data{Primary: "db2"}})
 	cl, g, p := snap.Cluster, snap.Group("db"), snap.Cluster.Pulses["db2"]
 	p.PromisedAt, g.Config.Database = time.Minute, true
 	cl.Pulses["db2"] = p
 	end := p.ExpiresAt(cl.TTL, cl.Margin)
 	for _, cl.Now = range []time.Duration{end - 1, end} {
-		if _, err := planEntrust(cl, g, api.EntrustRequest{Group: "db", To: "db1"}); (err == nil) != (cl.Now == end) {
+		if _, err := planAcceptLoss(cl, g, api.AcceptLossRequest{Group: "db", To: "db1"}); (err == nil) != (cl.Now == end) {
 			t.Errorf("%v before its end: %v", end-cl.Now, err)
 		}
 	}

@@ -80,10 +80,10 @@ func refuseForServices(snap *snapshot.Snapshot, g *snapshot.Group, p move) error
 // targetServices follows the services on the target of a switchover. The ledger says when all of
 // them run, but only the target's report says that one below the addresses has failed.
 type targetServices struct {
-	loop   Loop
-	group  string
-	move   move
-	lookAt time.Time
+	loop      Loop
+	group     string
+	move      move
+	inspectAt time.Time
 }
 
 const (
@@ -106,10 +106,10 @@ func (t *targetServices) report(ctx context.Context) service.Report {
 // failure is an [api.Error] if the target keeps the group although an item did not start. A target
 // that gives the group up says why in the ledger.
 func (t *targetServices) failure(ctx context.Context, r arbiter.Record) error {
-	if r.Groups[t.group].Holder.Node != t.move.to || time.Now().Before(t.lookAt) {
+	if r.Groups[t.group].Holder.Node != t.move.to || time.Now().Before(t.inspectAt) {
 		return nil
 	}
-	t.lookAt = time.Now().Add(reportPause)
+	t.inspectAt = time.Now().Add(reportPause)
 	report := t.report(ctx)
 	item := status.ItemOf(report, report.Down)
 	if !status.AddressesUp(report) || report.Waits == "" || item.LastError == "" {

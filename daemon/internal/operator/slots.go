@@ -29,7 +29,7 @@ func findSlotLoss(ctx context.Context, q *Moves, group, to string) (verdict.Caus
 		known := fitness.Proof(cl, g)
 		why, pending := known.SlotLoss(to)
 		answered := func(node string) bool { return known.Side(node).Slots.Answers(q.Self, request) }
-		if primary := cl.Record.Groups[g.LedgerName].Data.Writer; known.GuardsSlots(to) && !answered(primary) {
+		if primary := cl.Record.Groups[g.LedgerName].Data.Primary; known.GuardsSlots(to) && !answered(primary) {
 			why = problem.Problem{Code: problem.Unconfirmed, Remedy: "try again"}
 			why.What, pending = primary+" has not reported its replication slots in time", true
 		}
@@ -43,10 +43,10 @@ func listSuccessors(snap *snapshot.Snapshot, node string) iter.Seq2[string, stri
 	return func(yield func(group, to string) bool) {
 		for _, g := range snap.Groups {
 			in := snap.Cluster.Record.Groups[g.LedgerName]
-			if in.Holder.Node != node || in.Data.Writer != node {
+			if in.Holder.Node != node || in.Data.Primary != node {
 				continue
 			}
-			to := cmp.Or(in.Data.Partner, fitness.Proof(snap.Cluster, g).Side(node).Nominee)
+			to := cmp.Or(in.Data.Standby, fitness.Proof(snap.Cluster, g).Side(node).Nominee)
 			if to != "" && !yield(g.Name, to) {
 				return
 			}

@@ -21,13 +21,13 @@ const replaceTime = 15 * time.Second
 // or is becoming it.
 func needsReplacement(known proof.Known, to string) bool {
 	data := known.Record.Groups[known.Group].Data
-	return data.Partner != to && data.Writer != to && (data.Partner != "" || known.Side(data.Writer).Nominee != "")
+	return data.Standby != to && data.Primary != to && (data.Standby != "" || known.Side(data.Primary).Nominee != "")
 }
 
 // whyNoReplacement says why a replica can't become the standby and then the primary, or "".
 func whyNoReplacement(known proof.Known, to string, force bool) string {
 	replica := known.Side(to)
-	why := cmp.Or(known.Obstacle(to), proof.WhyNoSpare(proof.Pair{Writer: known.Side(known.Record.Groups[known.Group].Data.Writer), Partner: replica}))
+	why := cmp.Or(known.Obstacle(to), proof.WhyNoSpare(proof.Pair{Primary: known.Side(known.Record.Groups[known.Group].Data.Primary), Standby: replica}))
 	switch {
 	case known.Record.Maintenance.On:
 		return "the synchronous standby can't be replaced during maintenance"
@@ -50,7 +50,7 @@ func makeStandby(ctx context.Context, loop Loop, group string, p move) error {
 		return err
 	}
 	done, err := poll(ctx, loop, group, replaceTime, func(cl *snapshot.Cluster, g *snapshot.Group) (bool, bool) {
-		done := cl.Record.Groups[g.LedgerName].Data.Partner == p.to
+		done := cl.Record.Groups[g.LedgerName].Data.Standby == p.to
 		return done, done
 	})
 	if done || err != nil {
@@ -63,14 +63,14 @@ func makeStandby(ctx context.Context, loop Loop, group string, p move) error {
 // replacement that fails.
 func awaitReplaced(ctx context.Context, loop Loop, node string, before *snapshot.Snapshot) {
 	for _, g := range before.Groups {
-		if before.Cluster.Record.Groups[g.LedgerName].Data.Partner != node {
+		if before.Cluster.Record.Groups[g.LedgerName].Data.Standby != node {
 			continue
 		}
 		_, _ = poll(ctx, loop, g.Name, replaceTime, func(cl *snapshot.Cluster, g *snapshot.Group) (none struct{}, final bool) {
 			data := cl.Record.Groups[g.LedgerName].Data
-			primary := fitness.Proof(cl, g).Side(data.Writer)
+			primary := fitness.Proof(cl, g).Side(data.Primary)
 			next := cmp.Or(primary.Nominee, primary.Spare)
-			return none, data.Partner != "" && data.Partner != node || next == "" || fitness.Obstacle(cl, g, next) != ""
+			return none, data.Standby != "" && data.Standby != node || next == "" || fitness.Obstacle(cl, g, next) != ""
 		})
 	}
 }
@@ -80,14 +80,14 @@ const orForce = "; --force moves the group anyway"
 
 // refuseUnrehearsed refuses to take a node out of service if one of its groups would go to a member
 // whose rehearsal has failed.
-func refuseUnrehearsed(ctx context.Context, loop Loop, snap *snapshot.Snapshot, req api.StandbyRequest) error {
+func refuseUnrehearsed(ctx context.Context, loop Loop, snap *snapshot.Snapshot, req api.OutOfServiceRequest) error {
 	for _, g := range snap.Groups {
 		in := snap.Cluster.Record.Groups[g.LedgerName]
 		if req.Force || in.Holder.Node != req.Node || g.Config.Reads != "" {
 			continue
 		}
 		forecast := status.Forecast(snap, g)
-		_, to, _ := chooseTarget(snap.Cluster, g, forecast, in.Data.Partner) // without a target, nothing is refused
+		_, to, _ := chooseTarget(snap.Cluster, g, forecast, in.Data.Standby) // without a target, nothing is refused
 		why, _ := poll(ctx, loop, g.Name, proofTime, func(cl *snapshot.Cluster, g *snapshot.Group) (verdict.Cause, bool) {
 			why := status.Unrehearsed(cl, g, to)
 			return why, !why.Passing

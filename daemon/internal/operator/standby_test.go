@@ -17,23 +17,23 @@ import (
 
 // threeMembers has the primary db1, its standby db2, and a healthy db3 that change may spoil.
 func threeMembers(change func(*proof.Facts, *arbiter.Node)) *snapshot.Snapshot {
-	snap := snapshottest.New(arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db1"), Data: arbiter.Data{Writer: "db1", Epoch: 1, Partner: "db2", Life: "1"}})
+	snap := snapshottest.New(arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db1"), Data: arbiter.Data{Primary: "db1", Epoch: 1, Standby: "db2", RunID: "1"}})
 	for name, n := range snap.Cluster.Record.Nodes {
 		f := proof.Facts{Up: true, Source: "db1", Receiving: true, Applying: true, Applied: 50, Received: 50}
 		if name == "db3" {
 			change(&f, &n)
 		}
-		n.Servers = arbiter.Servers(map[string]arbiter.Served{"db": {Life: "1", Facts: f.String()}})
+		n.Servers = arbiter.Servers(map[string]arbiter.Served{"db": {RunID: "1", Facts: f.String()}})
 		snap.Cluster.Record.Nodes[name] = n
 	}
-	snapshottest.Beat(snap.Cluster, time.Second, "db1", "db2", "db3")
+	snapshottest.Renew(snap.Cluster, time.Second, "db1", "db2", "db3")
 	return snap
 }
 
 func TestTheStandbyIsReplacedOnlyForATargetThatCanTakeOver(t *testing.T) {
 	for refusal, change := range map[string]func(*proof.Facts, *arbiter.Node){
 		"":                  func(*proof.Facts, *arbiter.Node) {},
-		"out of service":    func(_ *proof.Facts, n *arbiter.Node) { n.Standby = "root" },
+		"out of service":    func(_ *proof.Facts, n *arbiter.Node) { n.OutOfService = "root" },
 		"not responding":    func(f *proof.Facts, _ *arbiter.Node) { f.Up = false },
 		"not replicating":   func(f *proof.Facts, _ *arbiter.Node) { f.Receiving = false },
 		"has not received":  func(f *proof.Facts, _ *arbiter.Node) { f.Received = 40 },

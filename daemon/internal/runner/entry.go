@@ -28,10 +28,10 @@ type entry struct {
 	doubted bool // a former process may have started it
 	onTrial bool // a reload has added it, and it has not run yet
 
-	result service.Result // of the newest look
-	known  service.State  // of the newest look that was not Unknown
-	since  time.Duration  // when known began
-	lookAt time.Duration
+	result    service.Result // of the newest look
+	known     service.State  // of the newest look that was not Unknown
+	since     time.Duration  // when known began
+	inspectAt time.Duration
 
 	action      service.Action
 	dead        bool // it should run, and was seen not to
@@ -63,19 +63,19 @@ func (e *entry) active() bool { return e.known == service.Running || e.known == 
 // present reports whether something of the item was last seen to exist.
 func (e *entry) present() bool { return e.active() || e.known == service.Failed }
 
-// lookAgain is the pause before a look that confirms another.
-const lookAgain = 250 * time.Millisecond
+// inspectAgain is the pause before a look that confirms another.
+const inspectAgain = 250 * time.Millisecond
 
-// look asks the item once, within a time limit. An interrupted look is Unknown, and is not stored.
-func (e *entry) look(ctx context.Context, expected service.State) service.State {
+// inspect asks the item once, within a time limit. An interrupted look is Unknown, and is not stored.
+func (e *entry) inspect(ctx context.Context, expected service.State) service.State {
 	if ctx.Err() != nil {
 		return service.Unknown
 	}
 	// This is asked first: a killed process may take effect during the look, and end right after it.
 	stuck := e.o.Stuck()
-	limited, cancel := withLimit(ctx, e.spec.Timing.Look)
+	limited, cancel := withLimit(ctx, e.spec.Timing.Inspect)
 	defer cancel()
-	result := e.item.Look(limited, expected)
+	result := e.item.Inspect(limited, expected)
 	if ctx.Err() != nil {
 		return service.Unknown
 	}
@@ -88,7 +88,7 @@ func (e *entry) look(ctx context.Context, expected service.State) service.State 
 	now := e.o.Clock()
 	result.Why = arbiter.Brief(result.Why)
 	another := result.State == service.Changing && e.result.State == service.Unknown // it may have run unseen
-	e.result, e.lookAt = result, now+e.spec.Timing.Interval
+	e.result, e.inspectAt = result, now+e.spec.Timing.Interval
 	if another || result.State != service.Unknown && result.State != e.known {
 		e.known, e.since = result.State, now
 	}
@@ -97,9 +97,9 @@ func (e *entry) look(ctx context.Context, expected service.State) service.State 
 
 // settle repeats a look while it has no clear answer, for about the time limit of one.
 func (e *entry) settle(ctx context.Context, expected service.State) service.State {
-	for until := e.o.Clock() + e.spec.Timing.Look; ; {
-		state := e.look(ctx, expected)
-		if state != service.Unknown && state != service.Changing || e.o.Clock()+lookAgain >= until || !sleep.For(ctx, lookAgain) {
+	for until := e.o.Clock() + e.spec.Timing.Inspect; ; {
+		state := e.inspect(ctx, expected)
+		if state != service.Unknown && state != service.Changing || e.o.Clock()+inspectAgain >= until || !sleep.For(ctx, inspectAgain) {
 			return state
 		}
 	}
@@ -109,7 +109,7 @@ func (e *entry) settle(ctx context.Context, expected service.State) service.Stat
 // be restarting it.
 func (e *entry) monitor(ctx context.Context) {
 	bad := func() bool {
-		switch e.look(ctx, service.Running) {
+		switch e.inspect(ctx, service.Running) {
 		case service.Running:
 			e.dead, e.startFailed = false, false
 		case service.Changing:
@@ -119,7 +119,7 @@ func (e *entry) monitor(ctx context.Context) {
 		}
 		return false
 	}
-	if bad() && !e.dead && sleep.For(ctx, lookAgain) && bad() {
+	if bad() && !e.dead && sleep.For(ctx, inspectAgain) && bad() {
 		e.dead, e.lastError = true, describe(e.result)
 		e.log.Error("service is not running", "reason", e.lastError)
 	}
@@ -139,7 +139,7 @@ func (e *entry) start(ctx context.Context, permitted func() error) error {
 		e.log.Info("service started")
 		return nil
 	case ctx.Err() != nil:
-		err, e.lookAt, e.dead = context.Cause(ctx), 0, e.started // until it is seen to run
+		err, e.inspectAt, e.dead = context.Cause(ctx), 0, e.started // until it is seen to run
 	case !errors.Is(err, errNoLease):
 		e.dead, e.startFailed, e.lastError = true, true, arbiter.Brief(err.Error())
 		e.log.Error("service did not start", "error", err)
@@ -168,7 +168,7 @@ func (e *entry) tryStart(ctx context.Context, permitted func() error) error {
 			return nil
 		}
 		// A check without an answer doesn't refute a successful start, until the start's time is up.
-		if err != nil || state != service.Unknown || e.o.Clock()+lookAgain >= until || !sleep.For(ctx, lookAgain) {
+		if err != nil || state != service.Unknown || e.o.Clock()+inspectAgain >= until || !sleep.For(ctx, inspectAgain) {
 			break
 		}
 	}
@@ -182,7 +182,7 @@ func (e *entry) stop(ctx context.Context) error {
 	if e.started {
 		return e.halt(ctx)
 	}
-	switch state := e.look(ctx, service.Stopped); {
+	switch state := e.inspect(ctx, service.Stopped); {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case state == service.Stopped || state == service.Invalid:
@@ -200,7 +200,7 @@ func (e *entry) stop(ctx context.Context) error {
 func (e *entry) halt(ctx context.Context) error {
 	defer e.begin(service.Stopping)()
 	if e.spec.Timing.ExtendStop { // the unit may have been edited since its last look
-		e.look(ctx, service.Stopped)
+		e.inspect(ctx, service.Stopped)
 		e.changed()
 	}
 	err := e.call(ctx, e.item.Stop, e.spec.Limits().Stop)
@@ -210,7 +210,7 @@ func (e *entry) halt(ctx context.Context) error {
 		return nil
 	}
 	if ctx.Err() != nil {
-		e.lookAt, e.dead = 0, e.started
+		e.inspectAt, e.dead = 0, e.started
 		return context.Cause(ctx)
 	}
 	err = cmp.Or(err, errors.New(describe(e.result)))

@@ -44,7 +44,7 @@ func (in *Inspection) refresh(ctx context.Context, epoch uint64, l list, p phase
 	if p != up && slices.ContainsFunc(l, disturbed) {
 		// This node may have stopped an item itself, so only a list that runs completely proves anything.
 		down := func(e *entry) bool {
-			return needed(e) && (!e.started || e.look(ctx, service.Running) != service.Running)
+			return needed(e) && (!e.started || e.inspect(ctx, service.Running) != service.Running)
 		}
 		if !slices.ContainsFunc(l, down) {
 			*in = Inspection{Epoch: epoch}
@@ -53,7 +53,7 @@ func (in *Inspection) refresh(ctx context.Context, epoch uint64, l list, p phase
 	}
 	for _, e := range slices.Backward(l.items()) {
 		// A dead item has been counted, unless this move has just cancelled its start.
-		if e.started && (e.look(ctx, service.Running) == service.Running || !e.dead) {
+		if e.started && (e.inspect(ctx, service.Running) == service.Running || !e.dead) {
 			in.note(epoch, l, e)
 		}
 	}

@@ -140,7 +140,7 @@ func (l list) outdated() bool {
 
 // mayRun returns the items that were last seen active, or whose next check is due.
 func (l list) mayRun(now time.Duration) list {
-	return slices.DeleteFunc(l.items(), func(e *entry) bool { return now < e.lookAt && !e.active() })
+	return slices.DeleteFunc(l.items(), func(e *entry) bool { return now < e.inspectAt && !e.active() })
 }
 
 // doubt notes that any item may have been started.
@@ -171,7 +171,7 @@ func (l list) state(p phase, file service.List, now time.Duration) State {
 		inForce = append(inForce, e.spec)
 		result := l.judge(i)
 		if p == idle {
-			s.Unfit = cmp.Or(s.Unfit, whyUnfit(e.spec.Name, result))
+			s.Ineligible = cmp.Or(s.Ineligible, whyIneligible(e.spec.Name, result))
 		}
 		s.Items = append(s.Items, service.ItemReport{
 			Kind: e.spec.Kind, Name: e.spec.Name, Result: result, Action: e.action, Stray: p == idle && e.present(),
@@ -211,8 +211,8 @@ func (l list) judge(i int) service.Result {
 	return service.Result{State: e.result.State, Why: e.result.Why}
 }
 
-// whyUnfit says why an item keeps a backup from taking the group, or "".
-func whyUnfit(name string, r service.Result) string {
+// whyIneligible says why an item keeps a backup from taking the group, or "".
+func whyIneligible(name string, r service.Result) string {
 	switch r.State {
 	case "", service.Stopped:
 		return ""

@@ -48,7 +48,7 @@ func listOf(text string) (l service.List) {
 	for word := range strings.FieldsSeq(text) {
 		name, device, _ := strings.Cut(word, "=")
 		s := service.Spec{Kind: service.KindUnit, Name: name, Timing: service.Timing{
-			Start: 20 * time.Second, Stop: 20 * time.Second, Look: 5 * time.Second, Interval: 2 * time.Second, Restarts: 2,
+			Start: 20 * time.Second, Stop: 20 * time.Second, Inspect: 5 * time.Second, Interval: 2 * time.Second, Restarts: 2,
 		}}
 		switch name[0] {
 		case '|':
@@ -107,7 +107,7 @@ func (n *node) with(f func()) {
 
 func (n *node) set(name string, s service.State) { n.with(func() { n.items[name] = s }) }
 func (n *node) fail(call string, err error)      { n.with(func() { n.faults[call] = err }) }
-func (n *node) mend()                            { n.with(func() { clear(n.faults) }) }
+func (n *node) fix()                             { n.with(func() { clear(n.faults) }) }
 func (n *node) state() (s runner.State)          { n.with(func() { s = n.last }); return s }
 
 func (n *node) hooks(promote, demote string) {
@@ -182,7 +182,7 @@ type item struct {
 func (i item) Start(ctx context.Context) error { return i.call(ctx, "start", service.Running) }
 func (i item) Stop(ctx context.Context) error  { return i.call(ctx, "stop", service.Stopped) }
 
-func (i item) Look(context.Context, service.State) (r service.Result) {
+func (i item) Inspect(context.Context, service.State) (r service.Result) {
 	i.with(func() { r.State = cmp.Or(i.items[i.name], service.Stopped) })
 	r.NoDevice = i.name == "/absent" && r.State == service.Stopped
 	return r

@@ -142,7 +142,7 @@ func (r *Runner) awaitProbes(ctx context.Context) {
 		if r.waits = r.turn.conditions().Blocked; r.waits == "" {
 			return
 		}
-		if r.report(); !sleep.For(ctx, lookAgain) {
+		if r.report(); !sleep.For(ctx, inspectAgain) {
 			return
 		}
 	}

@@ -58,7 +58,7 @@ func TestARefusedMoveStartsNothingBelowAHalfStoppedItem(t *testing.T) {
 		n.withDatabase("| a b", new("late"))
 		n.hold()
 		n.fail("stop a", errHangs)
-		time.AfterFunc(time.Second, func() { n.set("a", service.Failed); n.mend() })
+		time.AfterFunc(time.Second, func() { n.set("a", service.Failed); n.fix() })
 		n.want("kept", n.give().Kept, true)
 		n.wait(5 * time.Second)
 		n.did("stop b, stop a, stop a, start a, start b")
@@ -84,7 +84,7 @@ func TestAnItemThatWasNeverStartedFailsNoStop(t *testing.T) {
 			n.fail("stop a", errExit)
 			n.want("an item failed", n.take().Item, true)
 			n.want("stop", n.give().Err, nil)
-			n.want("unfit", n.state().Unfit != "", true)
+			n.want("unfit", n.state().Ineligible != "", true)
 		})
 	}
 }
@@ -97,7 +97,7 @@ func TestWhatACrashedHolderLeftIsClearedBeforeTheStart(t *testing.T) {
 	})
 }
 
-func TestOnlyALookProvesAStop(t *testing.T) {
+func TestOnlyACheckProvesAStop(t *testing.T) {
 	play(t, "", func(n *node) {
 		n.withDatabase("/disk a | b", new(""))
 		n.hold()
@@ -105,7 +105,7 @@ func TestOnlyALookProvesAStop(t *testing.T) {
 		n.want("error", n.give().Err, "b: the service is still running")
 		n.did("stop b, close, demote down, unbind")
 
-		n.mend()
+		n.fix()
 		n.with(func() { n.stuck = &proc.Hanging{Processes: "process 7"} })
 		n.want("error", n.give().Err, "b: process 7 was killed, but hangs in the kernel")
 		n.did("stop b")
@@ -216,7 +216,7 @@ func TestAHolderStopsWhatSomebodyStartedOfAListThatWaits(t *testing.T) {
 		n.set("/new", service.Running)
 		n.fail("stop /new", errExit)
 		n.want("error", n.give().Err, "/new: exit status 1")
-		n.mend()
+		n.fix()
 		n.want("error", n.give().Err, nil)
 		n.did("stop old, unbind, stop /new, stop /new")
 	})
@@ -239,7 +239,7 @@ func TestAStartThatWasInterruptedDoesNotCountAsDone(t *testing.T) {
 		n.fail("start a", errHangs)
 		n.hold()
 		n.set("a", service.Changing)
-		n.mend()
+		n.fix()
 		n.want("kept", n.give().Kept, true)
 		n.did("stop a, start a, start b")
 	})

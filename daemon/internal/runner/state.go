@@ -43,13 +43,13 @@ type Conditions struct {
 // State is what the daemon must know of the list.
 type State struct {
 	service.Report
-	Started bool          // this node has started the list, and has not seen all of it stopped
-	Probe   arbiter.Probe // whether items may run here, whoever has started them
-	Foreign bool          // the group is stopping beside an item that this node has not started
-	Unfit   string        // why a backup must not start the list, or ""
-	GaveUp  string        // why the holder must give the group up, or ""
-	Busy    string        // the start or stop that is under way, or ""
-	Adds    bool          // a reload has added items that don't run yet
+	Started    bool          // this node has started the list, and has not seen all of it stopped
+	Probe      arbiter.Probe // whether items may run here, whoever has started them
+	Foreign    bool          // the group is stopping beside an item that this node has not started
+	Ineligible string        // why a backup must not start the list, or ""
+	GaveUp     string        // why the holder must give the group up, or ""
+	Busy       string        // the start or stop that is under way, or ""
+	Adds       bool          // a reload has added items that don't run yet
 	// FailedStart is the last start that failed with the addresses up. It is zero again once the
 	// whole list runs.
 	FailedStart problem.Failure

@@ -40,7 +40,7 @@ func (r *Runner) untilNext() time.Duration {
 		next = r.retryAt
 	}
 	for _, e := range r.list.items() {
-		next = min(next, e.lookAt)
+		next = min(next, e.inspectAt)
 	}
 	return max(next-now, time.Millisecond)
 }
@@ -48,7 +48,7 @@ func (r *Runner) untilNext() time.Duration {
 // tend is one round of the watcher.
 func (r *Runner) tend(ctx context.Context) {
 	for _, e := range r.list.items() {
-		if r.o.Clock() >= e.lookAt {
+		if r.o.Clock() >= e.inspectAt {
 			r.observe(ctx, e)
 		}
 	}
@@ -78,8 +78,8 @@ func (r *Runner) observe(ctx context.Context, e *entry) {
 		return
 	}
 	// A start by hand that the unit's gate refuses is over in a moment, and so are most failed looks.
-	if s := e.look(ctx, service.Stopped); (s == service.Changing || s == service.Unknown) && sleep.For(ctx, lookAgain) {
-		e.look(ctx, service.Stopped)
+	if s := e.inspect(ctx, service.Stopped); (s == service.Changing || s == service.Unknown) && sleep.For(ctx, inspectAgain) {
+		e.inspect(ctx, service.Stopped)
 	}
 	e.stopFailed = e.stopFailed && (e.started || e.present())
 }
@@ -95,7 +95,7 @@ func (r *Runner) stopStrays(ctx context.Context) {
 	}
 	for _, e := range slices.Backward(r.list[first:].items()) {
 		if !e.present() { // it may have been started since its last look
-			e.look(ctx, service.Stopped)
+			e.inspect(ctx, service.Stopped)
 		}
 		if e.present() && e.halt(ctx) != nil {
 			r.backOff()

@@ -44,7 +44,7 @@ func TestTheLastMemberKeepsRestartingWithPauses(t *testing.T) {
 		n.want("starts in an hour", strings.Count(n.drain(), "start a"), 120)
 		n.want("failure", n.state().FailedStart.Detail, "a: exit status 1")
 		n.want("down", n.state().Down, "a")
-		n.mend()
+		n.fix()
 		n.wait(30 * time.Second)
 		n.want("trouble", n.state().Down+n.state().GaveUp+n.state().FailedStart.Detail, "")
 	})
@@ -64,10 +64,10 @@ func TestAMemberThatBecomesFitEndsThePause(t *testing.T) {
 }
 
 func TestABackupNeedsADeviceThatNoItemMayMake(t *testing.T) {
-	for list, unfit := range map[string]bool{"/absent |": true, "/disk /absent a |": true, "a /absent |": false, "| /absent": false} {
+	for list, ineligible := range map[string]bool{"/absent |": true, "/disk /absent a |": true, "a /absent |": false, "| /absent": false} {
 		play(t, list, func(n *node) {
 			n.wait(time.Second)
-			n.want(list+": unfit", n.state().Unfit != "", unfit)
+			n.want(list+": unfit", n.state().Ineligible != "", ineligible)
 		})
 	}
 }
@@ -135,7 +135,7 @@ func TestChecksThatFailAfterAStart(t *testing.T) {
 	}
 }
 
-func TestTwoRestartsAroundFailedLooksAreNotOneThatHangs(t *testing.T) {
+func TestTwoRestartsAroundFailedChecksAreNotOneThatHangs(t *testing.T) {
 	play(t, "a |", func(n *node) {
 		n.hold()
 		for _, state := range []service.State{service.Changing, service.Unknown, service.Changing} {
@@ -185,12 +185,12 @@ func TestAStrayIsReportedAndStopped(t *testing.T) {
 		n.cond.Passive = false
 		n.wait(3 * time.Second)
 		n.did("stop b, stop b, stop b")
-		n.want("unfit", n.state().Unfit, "/disk is already running, although the node doesn't hold the group")
+		n.want("unfit", n.state().Ineligible, "/disk is already running, although the node doesn't hold the group")
 
-		n.mend()
+		n.fix()
 		n.wait(4 * time.Second)
 		n.did("stop b, stop /disk")
-		n.want("probe and fault", string(n.state().Probe)+n.state().Unfit, "")
+		n.want("probe and fault", string(n.state().Probe)+n.state().Ineligible, "")
 	})
 }
 
@@ -203,7 +203,7 @@ func TestOnlyAnAnswerEndsTheProbe(t *testing.T) {
 		n.set("a", service.Invalid) // that keeps this node out, and no other
 		n.wait(3 * time.Second)
 		n.want("probe", n.state().Probe, arbiter.Probe(""))
-		n.want("unfit", n.state().Unfit, "a: the service can't run on the node")
+		n.want("unfit", n.state().Ineligible, "a: the service can't run on the node")
 		n.did("")
 	})
 }
@@ -259,7 +259,7 @@ func TestAnAddedItemMovesNothingAfterItsStartWasCutOff(t *testing.T) {
 			n.hold()
 			n.fail("start /new1", errHangs)
 			n.reload("/new=1 a |")
-			n.mend()
+			n.fix()
 			n.reload(next)
 			n.wait(time.Minute)
 			n.want("trouble", n.state().Down+n.state().GaveUp, "")

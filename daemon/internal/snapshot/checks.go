@@ -22,14 +22,14 @@ type StandbyChecks map[string]standbyCheck
 func (c StandbyChecks) After(now time.Duration, r arbiter.Record) StandbyChecks {
 	checks := StandbyChecks{}
 	for name, g := range r.Groups {
-		if g.Data.Partner == "" {
+		if g.Data.Standby == "" {
 			continue
 		}
-		report, _ := r.Nodes[g.Data.Partner].Server(name)
+		report, _ := r.Nodes[g.Data.Standby].Server(name)
 		facts, _ := proof.Parse(report.Facts)
 		check := c[name]
-		if check.node != g.Data.Partner || check.id != facts.Check {
-			check = standbyCheck{node: g.Data.Partner, id: facts.Check, until: now + proof.Every} // it may have waited as long for a beat
+		if check.node != g.Data.Standby || check.id != facts.Check {
+			check = standbyCheck{node: g.Data.Standby, id: facts.Check, until: now + proof.Every} // it may have waited as long for a beat
 		}
 		if !check.dated && facts.CheckAge != 0 {
 			check.dated, check.until = true, now-facts.CheckAge+proof.Fresh

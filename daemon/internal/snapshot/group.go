@@ -50,7 +50,7 @@ func (c *GroupConfig) Endpoint() string { return problem.Endpoint(c.Addresses, c
 // Passive reports whether a member is asynchronous by configuration, and can't take the group. After
 // db accept-loss or a reload, the ledger may name it as the primary or the standby nevertheless.
 func Passive(async []string, data arbiter.Data, node string) bool {
-	return slices.Contains(async, node) && node != data.Writer && node != data.Partner
+	return slices.Contains(async, node) && node != data.Primary && node != data.Standby
 }
 
 // Unique is what no two nodes may have at once: a group's addresses as the ledger spells them, or
@@ -69,19 +69,19 @@ type Group struct {
 	Config     *GroupConfig
 	Leftover   bool // a former process held it, and this one only releases it
 
-	Machine   claim.View
-	Serves    bool        // this node holds it, its addresses are up, and all its services run
-	Unfit     api.Problem // the last result of package fitness; zero if this node may hold it
-	Checks    []health.Standing
-	StuckHook string // a killed process of a hook that still exists
-	Outage    Outage
-	Services  service.Report // zero on a node that is no member
+	Machine    claim.View
+	Serves     bool        // this node holds it, its addresses are up, and all its services run
+	Ineligible api.Problem // the last result of package fitness; zero if this node may hold it
+	Checks     []health.CheckState
+	StuckHook  string // a killed process of a hook that still exists
+	Outage     Outage
+	Services   service.Report // zero on a node that is no member
 
 	Routers     []Router
-	ActivePeer  Peer           // the other router that was heard to be active
-	HolderSince int64          // of a group without a ledger, in Unix milliseconds; 0 if unknown
-	Conflicts   []api.Stranger // other hosts that have its addresses
-	Unreachable []api.Problem  // why clients can't reach addresses that are up
+	ActivePeer  Peer                  // the other router that was heard to be active
+	HolderSince int64                 // of a group without a ledger, in Unix milliseconds; 0 if unknown
+	Conflicts   []api.AddressConflict // other hosts that have its addresses
+	Unreachable []api.Problem         // why clients can't reach addresses that are up
 
 	HasDatabase bool // by the configuration or by the ledger
 	Proof       proof.Watch

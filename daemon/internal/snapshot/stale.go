@@ -16,7 +16,7 @@ const returnTime = 5 * proof.Every
 // CutOff reports whether this node has missed two beats of its own. Its record may then be old, and
 // another node's silence means nothing.
 func (cl *Cluster) CutOff() bool {
-	return !cl.Known || cl.Now-cl.Pulses[cl.Self].At > 2*claim.Beat(cl.TTL)
+	return !cl.Known || cl.Now-cl.Pulses[cl.Self].At > 2*claim.RenewInterval(cl.TTL)
 }
 
 // Outdated reports whether an outage of the ledger, here or there, may have left this node with an
@@ -34,7 +34,7 @@ func (cl *Cluster) returning(node string) bool {
 // copies share.
 func (cl *Cluster) NoteReturns(now time.Duration, r arbiter.Record) {
 	for name, p := range cl.Pulses {
-		if n := r.Nodes[name]; n.Boot == p.Node.Boot && n.Beat != p.Node.Beat && now >= cl.SilentAt(name) {
+		if n := r.Nodes[name]; n.Boot == p.Node.Boot && n.Renewals != p.Node.Renewals && now >= cl.SilentAt(name) {
 			returned := map[string]time.Duration{}
 			maps.Copy(returned, cl.Returned)
 			returned[name], cl.Returned = now, returned

@@ -69,18 +69,18 @@ func databaseStatus(cl *snapshot.Cluster, g *snapshot.Group, drift []dbstate.Pro
 		return nil
 	}
 	s := &api.Database{
-		Writer: in.Data.Writer, Since: wallTime(in.Data.At), Partner: in.Data.Partner, Entrusted: in.Data.Entrusted, Fork: in.Data.Fork(cl.Self),
-		DetachedBy: in.Data.DetachedBy, Restored: in.Data.Known() && in.Data.Writer == "",
-		Unopened: in.Data.Writer != "" && in.Data.Epoch == 0, Unread: unread(cl, in.Data), ReplicaProblems: []api.Problem{},
+		Primary: in.Data.Primary, Since: wallTime(in.Data.At), Standby: in.Data.Standby, LossAccepted: in.Data.LossAccepted, Fork: in.Data.Fork(cl.Self),
+		DetachedBy: in.Data.DetachedBy, Restored: in.Data.Known() && in.Data.Primary == "",
+		Unopened: in.Data.Primary != "" && in.Data.Epoch == 0, Unread: unread(cl, in.Data), ReplicaProblems: []api.Problem{},
 	}
 	known := DatabaseCase(cl, g)
-	primary := known.Side(in.Data.Writer)
-	s.NoWrites, s.Synchronous = dataDown(cl, g), primary.Open && primary.Waits
-	if loss, pending := known.SlotLoss(in.Data.Partner); !pending {
+	primary := known.Side(in.Data.Primary)
+	s.NoWrites, s.Synchronous = dataDown(cl, g), primary.Writable && primary.Waits
+	if loss, pending := known.SlotLoss(in.Data.Standby); !pending {
 		s.LostByMove = loss.What
 	}
 	s.Spare = spare(primary, known.Side(primary.Spare))
-	s.Named = s.Unopened || s.Partner == "" && in.Data.GivenUp > 0 && in.Data.Epoch == in.Data.GivenUp+1
+	s.Named = s.Unopened || s.Standby == "" && in.Data.GivenUp > 0 && in.Data.Epoch == in.Data.GivenUp+1
 	for _, name := range slices.Sorted(maps.Keys(g.Config.Priority)) {
 		s.Nodes = append(s.Nodes, databaseNode(cl, g, name))
 		s.ReplicaProblems = append(s.ReplicaProblems, present(g.Proof.Replica(name))...)
@@ -106,8 +106,8 @@ func databaseStatus(cl *snapshot.Cluster, g *snapshot.Group, drift []dbstate.Pro
 	for _, p := range r.Problems {
 		s.Server.Problems = append(s.Server.Problems, api.DatabaseProblem{Code: cmp.Or(p.Code, problem.Other), Text: p.Text, Remedy: p.Remedy, Command: p.Command, Breaks: p.Breaks, Kept: p.Kept})
 	}
-	if r.Extra != nil {
-		s.Server.Extra = describeExtra(r.Extra, cl.Self, g.Name)
+	if r.Errant != nil {
+		s.Server.Errant = describeErrant(r.Errant, cl.Self, g.Name)
 	}
 	s.Warnings = problem.Texts(DatabaseWarnings(cl, g, r))
 	return s
@@ -116,7 +116,7 @@ func databaseStatus(cl *snapshot.Cluster, g *snapshot.Group, drift []dbstate.Pro
 // FurtherReplica reports whether this node's server is read-only, and is not needed as the standby.
 func FurtherReplica(cl *snapshot.Cluster, g *snapshot.Group, r database.Report) bool {
 	data := cl.Record.Groups[g.LedgerName].Data
-	return !r.Writable && (cl.Passive(g, cl.Self) || data.Partner != "" && data.Partner != cl.Self && data.Writer != cl.Self)
+	return !r.Writable && (cl.Passive(g, cl.Self) || data.Standby != "" && data.Standby != cl.Self && data.Primary != cl.Self)
 }
 
 // databaseNode is a member's server. The last report of a node that is off or silent is not shown
@@ -128,7 +128,7 @@ func databaseNode(cl *snapshot.Cluster, g *snapshot.Group, name string) api.Data
 	n := api.DatabaseNode{
 		Node: name, Up: side.Answers(reported), Detached: data.IsOrdinary(name), Async: slices.Contains(c.Async, name),
 		MayTakeOver: verdict.Level == proof.Proved, Complete: verdict.Whole(), Why: verdict.Why, Note: reported.Note,
-		Untrusted: name != data.Writer && !side.Trusted, Outdated: side.Lacks != "", Received: max(side.Received, side.Applied), Applied: side.Applied,
+		Untrusted: name != data.Primary && !side.Trusted, Outdated: side.Lacks != "", Received: max(side.Received, side.Applied), Applied: side.Applied,
 	}
 	if n.MayTakeOver {
 		n.Why = "" // see failoverWarnings
@@ -142,9 +142,9 @@ func databaseNode(cl *snapshot.Cluster, g *snapshot.Group, name string) api.Data
 		n.Unknown, n.Up, n.Note = true, false, ""
 	case side.LockedOut && !side.Up:
 		n.Unknown, n.Note = true, ""
-	case side.FullDisk != "" && name != data.Writer && n.MayTakeOver:
+	case side.FullDisk != "" && name != data.Primary && n.MayTakeOver:
 		n.MayTakeOver, n.Why = false, proof.FullDisk(name, side.FullDisk).What
-	case cl.Record.Nodes[name].Standby != "" && name != data.Writer && n.MayTakeOver:
+	case cl.Record.Nodes[name].OutOfService != "" && name != data.Primary && n.MayTakeOver:
 		n.MayTakeOver, n.Why = false, name+" is out of service"
 	}
 	return n
@@ -203,7 +203,7 @@ func DatabaseWarnings(cl *snapshot.Cluster, g *snapshot.Group, r database.Report
 		return nil
 	case !in.Data.Known():
 		return []problem.Problem{c.Unnamed()}
-	case r.NotSetUp && !r.Stop.Ordered && in.Data.Writer != self:
+	case r.NotSetUp && !r.Stop.Ordered && in.Data.Primary != self:
 		return []problem.Problem{c.NeedsCopy(self, self+" is not set up as a replica yet")}
 	}
 	var out []problem.Problem
@@ -212,11 +212,11 @@ func DatabaseWarnings(cl *snapshot.Cluster, g *snapshot.Group, r database.Report
 		out = append(out, c.Outdated(side))
 	}
 	explained := side.OnlyCopy || side.BreaksCode == problem.LogBypassed || side.BreaksCode == problem.CommitsMissing
-	if in.Data.Writer != self && side.Life != "" && !side.Trusted && in.Writes() && !explained {
+	if in.Data.Primary != self && side.RunID != "" && !side.Trusted && in.Writes() && !explained {
 		out = append(out, c.NeedsCopy(self, proof.Untrusted(self)))
 	}
 	if in.Holder == cl.Boot && in.Writes() {
-		out = append(out, partnerWarnings(cl, g, c)...)
+		out = append(out, standbyWarnings(cl, g, c)...)
 	}
 	if r.Stop.Ordered && r.Copying.Phase != "" { // a rebuild stops the server, and nobody should start it meanwhile
 		return out
@@ -224,8 +224,8 @@ func DatabaseWarnings(cl *snapshot.Cluster, g *snapshot.Group, r database.Report
 	if r.Stop.Ordered {
 		return append(out, proof.Stopped(self, r.Stop.Undo))
 	}
-	if r.Extra != nil && !side.OnlyCopy && !side.ClaimsRebuild {
-		out = append(out, c.HasExtra(self))
+	if r.Errant != nil && !side.OnlyCopy && !side.ClaimsRebuild {
+		out = append(out, c.HasErrant(self))
 	}
 	for _, p := range r.Problems {
 		onlyBlocked := p.Code == problem.NotApplying && r.Replay.Blocked != "" // the verdict or the replica problems say if that matters
@@ -237,24 +237,24 @@ func DatabaseWarnings(cl *snapshot.Cluster, g *snapshot.Group, r database.Report
 	return out
 }
 
-// partnerWarnings warn on the writer, once it has had no proved partner for a while.
-func partnerWarnings(cl *snapshot.Cluster, g *snapshot.Group, c proof.Case) []problem.Problem {
+// standbyWarnings warn on the primary, once it has had no proved standby for a while.
+func standbyWarnings(cl *snapshot.Cluster, g *snapshot.Group, c proof.Case) []problem.Problem {
 	if slices.Contains(g.Config.Members, ExpectedAway(cl)) { // the verdict still says that no failover is possible
 		return nil
 	}
 	if g.Proof.LongAlone(cl.Now) {
 		return []problem.Problem{{
-			Code: problem.NoPartner, Node: cl.Self, Remedy: "to see why", Command: problem.Solevip("db", "status", g.Name),
+			Code: problem.NoStandby, Node: cl.Self, Remedy: "to see why", Command: problem.Solevip("db", "status", g.Name),
 			What: fmt.Sprintf("%s has no synchronous standby: if %[1]s fails, the database is down until it returns", cl.Self),
 		}}
 	}
 	// Without writes there is no proof, and that has a cause of its own.
-	if cl.Record.Groups[c.Group].Data.Partner == "" || !g.Proof.LongUnproved(cl.Now) || !g.Proof.Down(cl.Now, c).IsZero() {
+	if cl.Record.Groups[c.Group].Data.Standby == "" || !g.Proof.LongUnproved(cl.Now) || !g.Proof.Down(cl.Now, c).IsZero() {
 		return nil
 	}
-	partner, why := g.Proof.Successor(cl.Now, c)
+	standby, why := g.Proof.Successor(cl.Now, c)
 	switch {
-	case partner != "": // it was proved just now
+	case standby != "": // it was proved just now
 		return nil
 	case cl.Failsafe(cl.Self) || cl.Failsafe(why.Node) || cl.ReconnectsFor(why.Node) > 0: // the ledger is the cause
 		return nil
@@ -286,14 +286,14 @@ func halfDetached(snap *snapshot.Snapshot) (out []api.Problem) {
 			r = g.Server.Report
 		}
 		var why, remedy string
-		switch writer := data.Writer == cl.Self; {
+		switch primary := data.Primary == cl.Self; {
 		case g.Server == nil && !data.IsOrdinary(cl.Self):
 			why, remedy = "still needs solevip to start", "put database: back into the configuration, run solevip reload, then"
 		case r.At == 0 || DatabaseCase(cl, g).Side(cl.Self).NotFound != "":
-		case writer && !r.Writable:
+		case primary && !r.Writable:
 			why, remedy = "accepts no writes, and solevip will not promote it", "start the server if it is down, then"
-		case !writer && r.Writable:
-			why, remedy = "is writable, although "+data.Writer+" is the primary", "make the server read-only, then"
+		case !primary && r.Writable:
+			why, remedy = "is writable, although "+data.Primary+" is the primary", "make the server read-only, then"
 		}
 		if why != "" {
 			out = append(out, api.Problem{
@@ -310,32 +310,32 @@ func copyingStatus(c database.Copying) api.Copying {
 	return api.Copying{Phase: c.Phase, Bytes: c.Bytes, TotalBytes: c.Total, BytesPerSecond: c.Rate, LeftMS: c.Left.Milliseconds()}
 }
 
-// describeExtra describes errant transactions without their rows, which are private.
-func describeExtra(e *database.Extra, node, group string) string {
+// describeErrant describes errant transactions without their rows, which are private.
+func describeErrant(e *database.Errant, node, group string) string {
 	if e.Rows.IsZero() {
-		return LocateExtra(e)
+		return LocateErrant(e)
 	}
-	return fmt.Sprintf("%s; as root on %s, %s shows the rows", LocateExtra(e), node, problem.Solevip("db", "extra", group))
+	return fmt.Sprintf("%s; as root on %s, %s shows the rows", LocateErrant(e), node, problem.Solevip("db", "extra", group))
 }
 
-// LocateExtra says where a server's errant transactions are.
-func LocateExtra(e *database.Extra) string {
+// LocateErrant says where a server's errant transactions are.
+func LocateErrant(e *database.Errant) string {
 	return fmt.Sprintf("%s (positions: %s)", e.Detail, e.Positions)
 }
 
 // ServedGroup is a group whose database is open, and has a partner.
 type ServedGroup struct {
 	Name         string
-	Writer       proof.Side
+	Primary      proof.Side
 	HandOverTime time.Duration // the writer reports a refusal within this time
 }
 
 // ServedBy lists the databases that a node writes, and could hand over.
 func ServedBy(snap *snapshot.Snapshot, node string) (out []ServedGroup) {
 	for _, g := range snap.Groups {
-		in, writer := snap.Cluster.Record.Groups[g.LedgerName], fitness.Proof(snap.Cluster, g).Side(node)
-		if in.Holder.Node == node && in.Data.Partner != "" && writer.Fresh && writer.Open {
-			out = append(out, ServedGroup{g.Name, writer, g.Config.HandOverTime})
+		in, primary := snap.Cluster.Record.Groups[g.LedgerName], fitness.Proof(snap.Cluster, g).Side(node)
+		if in.Holder.Node == node && in.Data.Standby != "" && primary.Fresh && primary.Writable {
+			out = append(out, ServedGroup{g.Name, primary, g.Config.HandOverTime})
 		}
 	}
 	return out
@@ -344,8 +344,8 @@ func ServedBy(snap *snapshot.Snapshot, node string) (out []ServedGroup) {
 // keptOn ends the sentence about a node on standby that could not hand a database over yet.
 func keptOn(snap *snapshot.Snapshot, node string) string {
 	for _, g := range ServedBy(snap, node) {
-		if g.Writer.Refused != "" {
-			return fmt.Sprintf(", but is still the primary of %s: %s", g.Name, g.Writer.Refused)
+		if g.Primary.Refused != "" {
+			return fmt.Sprintf(", but is still the primary of %s: %s", g.Name, g.Primary.Refused)
 		}
 	}
 	return ""

@@ -16,15 +16,15 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// paired is what db1 knows of a database that it writes, with db2 as its partner. Nobody was
+// paired is what db1 knows of a database that it writes, with db2 as its standby. Nobody was
 // seen to beat yet.
-func paired(partner proof.Facts) (*snapshot.Snapshot, *snapshot.Group) {
-	snap := snapshottest.New(arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db1"), Data: arbiter.Data{Writer: "db1", Epoch: 1, Partner: "db2", Life: "life"}})
+func paired(standby proof.Facts) (*snapshot.Snapshot, *snapshot.Group) {
+	snap := snapshottest.New(arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db1"), Data: arbiter.Data{Primary: "db1", Epoch: 1, Standby: "db2", RunID: "life"}})
 	cl := snap.Cluster
-	writer := proof.Facts{Up: true, Open: true, Data: "D", Applied: 100, Waits: true, Answered: true, Beating: true}
-	for name, facts := range map[string]proof.Facts{"db1": writer, "db2": partner} {
+	primary := proof.Facts{Up: true, Writable: true, Data: "D", Applied: 100, Waits: true, Answered: true, HasHeartbeat: true}
+	for name, facts := range map[string]proof.Facts{"db1": primary, "db2": standby} {
 		n := cl.Record.Nodes[name]
-		n.Servers = arbiter.Servers(map[string]arbiter.Served{"db": {Life: "life", Note: "a note", Facts: facts.String()}})
+		n.Servers = arbiter.Servers(map[string]arbiter.Served{"db": {RunID: "life", Note: "a note", Facts: facts.String()}})
 		cl.Record.Nodes[name] = n
 	}
 	snap.Group("db").Server = &snapshot.Server{}
@@ -39,17 +39,17 @@ func TestNoServerIsUpByAnOldReport(t *testing.T) {
 	if d := databaseStatus(cl, g, nil); d.NoWrites.Code != problem.DatabaseUnreported || d.Nodes[0].Up || !d.Nodes[0].Unknown {
 		t.Errorf("by the first record: %+v", d)
 	}
-	snapshottest.Beat(cl, time.Second, "db1", "db2")
+	snapshottest.Renew(cl, time.Second, "db1", "db2")
 	if d := databaseStatus(cl, g, nil); !d.NoWrites.IsZero() || !d.Nodes[1].Up || !d.Nodes[1].MayTakeOver {
 		t.Errorf("after a beat: %+v", d)
 	}
-	snapshottest.Beat(cl, time.Minute, "db1")
+	snapshottest.Renew(cl, time.Minute, "db1")
 	if n := databaseStatus(cl, g, nil).Nodes[1]; n.Up || !n.Unknown || n.Note != "" {
 		t.Errorf("a silent node: %+v", n)
 	}
-	writer := cl.Record.Nodes["db1"]
-	writer.Fenced = true
-	cl.Record.Nodes["db1"] = writer
+	primary := cl.Record.Nodes["db1"]
+	primary.Fenced = true
+	cl.Record.Nodes["db1"] = primary
 	if n := databaseStatus(cl, g, nil).Nodes[0]; n.Up || !n.Off || n.MayTakeOver {
 		t.Errorf("a fenced node: %+v", n)
 	}
@@ -64,7 +64,7 @@ func TestAServerThatRespondsAgainIsNotCalledSilent(t *testing.T) {
 			published.Problems = append(published.Problems, api.Problem{Code: code, Group: "db", Node: "db2", What: string(code)})
 		}
 		snap.Cluster.Record.Findings = map[string]string{"db2": findings.Encode(published, nil, nil, snapshottest.Boot("db2"))}
-		snapshottest.Beat(snap.Cluster, time.Second, "db1", "db2")
+		snapshottest.Renew(snap.Cluster, time.Second, "db1", "db2")
 		if f := findingsOf(snap, "db2"); len(f.Problems) != want || !slices.Equal(f.Warnings, problem.Texts(f.Problems)) {
 			t.Errorf("up: %v: %+v", facts.Up, f)
 		}
@@ -75,22 +75,22 @@ func TestAServerThatRespondsAgainIsNotCalledSilent(t *testing.T) {
 func TestAnOverdueReportDoesNotRuleOutAFailover(t *testing.T) {
 	snap, g := paired(following)
 	g.Config.Members = []string{"db1", "db2"}
-	snapshottest.Beat(snap.Cluster, time.Second, "db1", "db2")
-	snapshottest.Beat(snap.Cluster, time.Second+proof.Fresh+time.Millisecond, "db2")
+	snapshottest.Renew(snap.Cluster, time.Second, "db1", "db2")
+	snapshottest.Renew(snap.Cluster, time.Second+proof.Fresh+time.Millisecond, "db2")
 	got, _ := newJudge(snap, true).forecast(g, &api.Group{Holder: "db1", Held: true})
 	if got.State != api.StateUnknown || got.UpOn != "" || got.Cause.Node != "db1" || !got.Passing {
 		t.Errorf("%+v", got)
 	}
 }
 
-func TestAPartnerThatStaysUnprovedIsAWarning(t *testing.T) {
+func TestAStandbyThatStaysUnprovedIsAWarning(t *testing.T) {
 	behind := following
 	behind.Applied = 60
 	snap, g := paired(behind)
 	cl := snap.Cluster
 	var said [][]string
 	for _, now := range []time.Duration{time.Second, time.Second + proof.PairingTime, time.Hour} {
-		snapshottest.Beat(cl, now, "db1", "db2")
+		snapshottest.Renew(cl, now, "db1", "db2")
 		g.Proof.Note(now, DatabaseCase(cl, g))
 		said = append(said, problem.Texts(DatabaseWarnings(cl, g, database.Report{})))
 	}
@@ -102,7 +102,7 @@ func TestAPartnerThatStaysUnprovedIsAWarning(t *testing.T) {
 func TestAServersProblemHasANextStep(t *testing.T) {
 	snap, g := paired(following)
 	cl := snap.Cluster
-	snapshottest.Beat(cl, time.Second, "db1", "db2")
+	snapshottest.Renew(cl, time.Second, "db1", "db2")
 	r := database.Report{At: 1, Serves: true}
 	r.Problems = []dbstate.Problem{
 		{Code: problem.ServerDown, Text: "no answer", Warns: true},
@@ -121,7 +121,7 @@ func TestAServersProblemHasANextStep(t *testing.T) {
 
 func TestARebuildDoesNotAdviseStartingTheServer(t *testing.T) {
 	snap, g := paired(following)
-	snapshottest.Beat(snap.Cluster, time.Second, "db1", "db2")
+	snapshottest.Renew(snap.Cluster, time.Second, "db1", "db2")
 	var r database.Report
 	r.Stop.Ordered = true
 	if got := DatabaseWarnings(snap.Cluster, g, r); len(got) != 1 || got[0].Code != problem.ServerStopped {
@@ -149,21 +149,21 @@ func TestTheVerdictOnReadersHeedsTheServers(t *testing.T) {
 		"the writer's server is down":  {func(cl *snapshot.Cluster, _ *api.Group) { crash(cl, "db1") }, api.StateNoFailover, problem.ServerDown},
 		"the lone writer is off": {func(cl *snapshot.Cluster, s *api.Group) {
 			*s = api.Group{}
-			cl.Record.Groups["db"] = arbiter.Group{Epoch: 1, Data: arbiter.Data{Writer: "db3", Epoch: 1}}
-			writer, replica := cl.Record.Nodes["db3"], cl.Record.Nodes["db2"]
-			writer.Fenced, replica.Unfit = true, arbiter.Unfit(map[string]string{"readers": "db3 serves the read-only clients of db"})
-			cl.Record.Nodes["db3"], cl.Record.Nodes["db2"] = writer, replica
-		}, api.StateDown, problem.DatabaseWriterGone},
+			cl.Record.Groups["db"] = arbiter.Group{Epoch: 1, Data: arbiter.Data{Primary: "db3", Epoch: 1}}
+			primary, replica := cl.Record.Nodes["db3"], cl.Record.Nodes["db2"]
+			primary.Fenced, replica.Ineligible = true, arbiter.Ineligible(map[string]string{"readers": "db3 serves the read-only clients of db"})
+			cl.Record.Nodes["db3"], cl.Record.Nodes["db2"] = primary, replica
+		}, api.StateDown, problem.DatabasePrimaryGone},
 	} {
 		snap, db := paired(following)
 		cl := snap.Cluster
 		db.Config.Members = []string{"db1", "db2"}
 		readers := snapshottest.Group("readers", arbiter.ProtectLease, "db1", "db2")
 		readers.Config.Reads = "db"
-		readers.Unfit.What = "another node serves the read-only clients of db"
+		readers.Ineligible.What = "another node serves the read-only clients of db"
 		snap = snapshot.New(cl, db, readers)
 		s := api.Group{Holder: "db2", Held: true}
-		snapshottest.Beat(cl, time.Second, "db1", "db2")
+		snapshottest.Renew(cl, time.Second, "db1", "db2")
 		row.change(cl, &s)
 		if got, _ := newJudge(snap, true).forecast(readers, &s); got.State != row.state || got.Cause.Code != row.code || got.Passing {
 			t.Errorf("%s: %+v", name, got)
@@ -178,7 +178,7 @@ func TestADatabaseThatIsDownBehindItsAddressIsAnOutage(t *testing.T) {
 	n.Servers = arbiter.Servers(map[string]arbiter.Served{"db": {Facts: proof.Facts{Serial: 1}.String()}})
 	cl.Record.Nodes["db1"] = n
 	for _, now := range []time.Duration{time.Minute, 2 * time.Minute} {
-		snapshottest.Beat(cl, now, "db1", "db2")
+		snapshottest.Renew(cl, now, "db1", "db2")
 		g.Proof.Note(now, DatabaseCase(cl, g))
 	}
 	s := api.Group{Name: "db", Holder: "db1", Held: true, Verdict: api.Verdict{State: api.StateDown, Cause: dataDown(cl, g)}}
@@ -193,7 +193,7 @@ func TestAReplicaThatStreamsIsNotToldToRunDBInit(t *testing.T) {
 	for facts, want := range map[proof.Facts]int{{Up: true, NotSetUp: true}: 1, following: 0} {
 		snap, g := paired(facts)
 		cl := snap.Cluster
-		snapshottest.Beat(cl, time.Second, "db1", "db2")
+		snapshottest.Renew(cl, time.Second, "db1", "db2")
 		old := OfGroup("db", "db", DatabaseCase(cl, g).NeedsCopy("db2", "db2 is not set up as a replica yet"))
 		cl.Record.Findings = map[string]string{"db2": findings.Encode(api.Findings{Problems: []api.Problem{old}}, nil, nil, snapshottest.Boot("db2"))}
 		if f := findingsOf(snap, "db2"); len(f.Problems) != want || len(f.Warnings) != want {
@@ -205,7 +205,7 @@ func TestAReplicaThatStreamsIsNotToldToRunDBInit(t *testing.T) {
 func TestAReplicaThatNeedsPurgedLogsIsNoMatterOfWaiting(t *testing.T) {
 	snap, g := paired(proof.Facts{Up: true, Data: "D", Applied: 60, Breaks: "replication has stopped", DeadEnd: "the primary has purged its logs"})
 	cl := snap.Cluster
-	snapshottest.Beat(cl, time.Second, "db1", "db2")
+	snapshottest.Renew(cl, time.Second, "db1", "db2")
 	g.Proof.Note(cl.Now, DatabaseCase(cl, g))
 	if _, why := dataSuccessor(cl, g); why.Code != problem.NeedsRebuild || why.Command == "" {
 		t.Errorf("the cause is %#v", why)
@@ -216,8 +216,8 @@ func TestEveryNodeKnowsWhatAMoveLoses(t *testing.T) {
 	snap, g := paired(following)
 	cl := snap.Cluster
 	primary := cl.Record.Nodes["db1"]
-	facts := proof.Facts{Up: true, Open: true, LeavesBehind: "a slot"}
-	primary.Servers = arbiter.Servers(map[string]arbiter.Served{"db": {Life: "life", Facts: facts.String()}})
+	facts := proof.Facts{Up: true, Writable: true, LeavesBehind: "a slot"}
+	primary.Servers = arbiter.Servers(map[string]arbiter.Served{"db": {RunID: "life", Facts: facts.String()}})
 	cl.Record.Nodes["db1"] = primary
 	if d := databaseStatus(cl, g, nil); d.LostByMove != "a slot" {
 		t.Errorf("%+v", d)

@@ -22,24 +22,24 @@ func RenewsByPromises(cl *snapshot.Cluster, node string) bool {
 	switch {
 	case n.Fenced:
 		return false
-	case node == cl.Self || !n.Heirs.Exclude(cl.Self):
+	case node == cl.Self || !n.Successors.Exclude(cl.Self):
 		return cl.Failsafe(node)
 	case !cl.Health.Quorum || cl.Renews(node):
 		return false
 	}
 	about := func(p api.Problem) bool { return p.Code == problem.HeldWithoutLedger && p.Node == node }
-	return slices.ContainsFunc(n.Heirs.Names(), func(heir string) bool {
-		f := findings.Of(&cl.Record, heir)
-		return f != nil && cl.Presence(heir) == verdict.IsAlive && slices.ContainsFunc(f.Problems, about)
+	return slices.ContainsFunc(n.Successors.Names(), func(successor string) bool {
+		f := findings.Of(&cl.Record, successor)
+		return f != nil && cl.Presence(successor) == verdict.IsAlive && slices.ContainsFunc(f.Problems, about)
 	})
 }
 
 // mayRenewUnseen reports whether a node and all its heirs are silent and unfenced. They may be cut
 // off together, and then no other node learns of their promises.
 func mayRenewUnseen(cl *snapshot.Cluster, node string) bool {
-	heirs := cl.Record.Nodes[node].Heirs
+	successors := cl.Record.Nodes[node].Successors
 	accountedFor := func(name string) bool { return cl.Presence(name) != verdict.IsSilent }
-	return cl.Health.Quorum && heirs != "" && !accountedFor(node) && !slices.ContainsFunc(heirs.Names(), accountedFor)
+	return cl.Health.Quorum && successors != "" && !accountedFor(node) && !slices.ContainsFunc(successors.Names(), accountedFor)
 }
 
 // holdsByPromises is [RenewsByPromises] for a node that has groups up. An heir learns only their
@@ -80,13 +80,13 @@ func promisedHolders(snap *snapshot.Snapshot) (out []api.Problem) {
 	return out
 }
 
-// noHeir is why the ledger would refuse a member the take-over of a group, or zero.
-func noHeir(cl *snapshot.Cluster, in arbiter.Group, member string) api.Problem {
+// noSuccessor is why the ledger would refuse a member the take-over of a group, or zero.
+func noSuccessor(cl *snapshot.Cluster, in arbiter.Group, member string) api.Problem {
 	from := cmp.Or(in.Holder.Node, in.Suspect.Node)
 	if member == from {
 		return api.Problem{}
 	}
-	p := claim.WhyNoHeir(cl.Record, in, member)
+	p := claim.WhyNoSuccessor(cl.Record, in, member)
 	if p.IsZero() || in.Holder.IsZero() {
 		return p
 	}
@@ -97,16 +97,18 @@ func noHeir(cl *snapshot.Cluster, in arbiter.Group, member string) api.Problem {
 	return p
 }
 
-// heirAwaited blocks a lease group that only an heir can free, while none runs.
-func heirAwaited(cl *snapshot.Cluster, in arbiter.Group) api.Problem {
-	heirs, node := in.Promise.Heirs.Names(), in.Suspect.Node
-	mayRun := func(heir string) bool { return cl.Presence(heir) >= verdict.IsAwaited || cl.ReconnectsFor(heir) > 0 }
-	if !cl.Health.Quorum || slices.ContainsFunc(heirs, mayRun) {
+// successorAwaited blocks a lease group that only a successor can free, while none runs.
+func successorAwaited(cl *snapshot.Cluster, in arbiter.Group) api.Problem {
+	successors, node := in.Promise.Successors.Names(), in.Suspect.Node
+	mayRun := func(successor string) bool {
+		return cl.Presence(successor) >= verdict.IsAwaited || cl.ReconnectsFor(successor) > 0
+	}
+	if !cl.Health.Quorum || slices.ContainsFunc(successors, mayRun) {
 		return api.Problem{}
 	}
-	names := strings.Join(heirs, " or ")
+	names := strings.Join(successors, " or ")
 	p := api.Problem{
-		Code: problem.HeirAwaited, Node: node, Remedy: "start " + names,
+		Code: problem.SuccessorAwaited, Node: node, Remedy: "start " + names,
 		What: fmt.Sprintf("%s has rebooted, but its previous boot may still be serving in failsafe mode, and only %s can rule that out", node, names),
 	}
 	if in.Accept.Takes(arbiter.OperatorAttested) {

@@ -13,14 +13,14 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// leased is a lease group in a working ledger. db2 has these heirs, and these nodes beat.
-func leased(in arbiter.Group, heirs arbiter.Heirs, beating ...string) *snapshot.Snapshot {
+// leased is a lease group in a working ledger. db2 has these successors, and these nodes beat.
+func leased(in arbiter.Group, successors arbiter.Successors, renewing ...string) *snapshot.Snapshot {
 	snap := snapshottest.New(in)
 	cl, g := snap.Cluster, snap.Group("db")
 	in.Protection, g.Config.Protection = arbiter.ProtectLease, arbiter.ProtectLease
 	cl.Record.Groups["db"], g.Machine.Group, cl.Health.Quorum = in, in, true
-	cl.Record.Nodes["db2"] = arbiter.Node{Boot: snapshottest.Boot("db2"), Beat: 1, Heirs: heirs}
-	snapshottest.Beat(cl, time.Minute, beating...)
+	cl.Record.Nodes["db2"] = arbiter.Node{Boot: snapshottest.Boot("db2"), Renewals: 1, Successors: successors}
+	snapshottest.Renew(cl, time.Minute, renewing...)
 	return snap
 }
 
@@ -39,7 +39,7 @@ func shown(snap *snapshot.Snapshot) api.Group {
 	return Build(snap, &snapshot.Local{}, Details{Ledger: snap.Cluster.Health}).Groups[0]
 }
 
-func TestAnHeirVouchesOnlyForAHolderWithAllGroupsUp(t *testing.T) {
+func TestASuccessorVouchesOnlyForAHolderWithAllGroupsUp(t *testing.T) {
 	snap := promising()
 	snap.Cluster.Health.Quorum = false
 	if g := shown(snap); !g.Failsafe {
@@ -51,7 +51,7 @@ func TestAnHeirVouchesOnlyForAHolderWithAllGroupsUp(t *testing.T) {
 	}
 }
 
-func TestOtherNodesLearnOfAHoldFromALivingHeir(t *testing.T) {
+func TestOtherNodesLearnOfAHoldFromALivingSuccessor(t *testing.T) {
 	snap := leased(heldByDB2, "db1", "db1", "db3")
 	cl := snap.Cluster
 	cl.Self, cl.Boot = "db3", snapshottest.Boot("db3")
@@ -59,14 +59,14 @@ func TestOtherNodesLearnOfAHoldFromALivingHeir(t *testing.T) {
 	if g := shown(snap); g.Verdict.Cause.Code != problem.HeldWithoutLedger {
 		t.Error(g.Headline())
 	}
-	snapshottest.Beat(cl, time.Hour, "db3")
+	snapshottest.Renew(cl, time.Hour, "db3")
 	if g := shown(snap); g.Held {
 		t.Error("the heir is silent:", g.Headline())
 	}
 }
 
-func TestTheVerdictCountsOnlyOnHeirs(t *testing.T) {
-	waits := arbiter.Group{Epoch: 1, Suspect: arbiter.Boot{Node: "db2", Kernel: "former"}, Promise: arbiter.Promise{Heirs: "db3", TTLMS: 3000}}
+func TestTheVerdictCountsOnlyOnSuccessors(t *testing.T) {
+	waits := arbiter.Group{Epoch: 1, Suspect: arbiter.Boot{Node: "db2", Kernel: "former"}, Promise: arbiter.Promise{Successors: "db3", TTLMS: 3000}}
 	for name, tt := range map[string]struct {
 		snap    *snapshot.Snapshot
 		state   api.State
@@ -74,13 +74,13 @@ func TestTheVerdictCountsOnlyOnHeirs(t *testing.T) {
 		command string
 	}{
 		"the heir runs":             {leased(heldByDB2, "db3", "db1", "db2", "db3"), api.StateReady, "", ""},
-		"only another member does":  {leased(heldByDB2, "db3", "db1", "db2"), api.StateNoFailover, problem.ReasonNoHeir, "solevip reload"},
-		"the holder is silent, too": {leased(heldByDB2, "db3", "db1"), api.StateDown, problem.ReasonNoHeir, "solevip fence confirm db2"},
-		"a new boot, and no heir":   {leased(waits, "", "db1", "db2"), api.StateDown, problem.HeirAwaited, "solevip fence confirm db2"},
+		"only another member does":  {leased(heldByDB2, "db3", "db1", "db2"), api.StateNoFailover, problem.ReasonNoSuccessor, "solevip reload"},
+		"the holder is silent, too": {leased(heldByDB2, "db3", "db1"), api.StateDown, problem.ReasonNoSuccessor, "solevip fence confirm db2"},
+		"a new boot, and no heir":   {leased(waits, "", "db1", "db2"), api.StateDown, problem.SuccessorAwaited, "solevip fence confirm db2"},
 		"a new boot, and its heir":  {leased(waits, "", "db1", "db2", "db3"), api.StateDown, problem.UnderWay, "solevip status db"},
 	} {
 		g := shown(tt.snap)
-		v, blocked := g.Verdict, tt.code == problem.HeirAwaited
+		v, blocked := g.Verdict, tt.code == problem.SuccessorAwaited
 		if v.State != tt.state || v.Cause.Code != tt.code || v.Cause.Command != tt.command || v.Successor == "db1" || blocked != (g.Blocked != "") {
 			t.Errorf("%s: %#v, blocked: %q", name, v, g.Blocked)
 		}
@@ -89,9 +89,9 @@ func TestTheVerdictCountsOnlyOnHeirs(t *testing.T) {
 
 func TestASiteThatIsCutOffMayStillServe(t *testing.T) {
 	for name, row := range map[string]struct {
-		heirs         arbiter.Heirs
-		beats, fenced string
-		want          bool
+		successors       arbiter.Successors
+		renewals, fenced string
+		want             bool
 	}{
 		"both are silent":      {"db3", "db1", "", true},
 		"the heir runs":        {"db3", "db1 db3", "", false},
@@ -101,15 +101,15 @@ func TestASiteThatIsCutOffMayStillServe(t *testing.T) {
 		"failsafe is off":      {"", "db1", "", false},
 	} {
 		in := heldByDB2
-		in.Data = arbiter.Data{Writer: "db2", Partner: "db3", Epoch: 1}
-		snap := leased(in, row.heirs)
+		in.Data = arbiter.Data{Primary: "db2", Standby: "db3", Epoch: 1}
+		snap := leased(in, row.successors)
 		cl := snap.Cluster
 		snap.Group("db").Config.Async = []string{"db1"}
 		if n, is := cl.Record.Nodes[row.fenced]; is {
 			n.Fenced = true
 			cl.Record.Nodes[row.fenced] = n
 		}
-		snapshottest.Beat(cl, time.Hour, strings.Fields(row.beats)...)
+		snapshottest.Renew(cl, time.Hour, strings.Fields(row.renewals)...)
 		s := Build(snap, &snapshot.Local{}, Details{Ledger: cl.Health})
 		if g := s.Groups[0]; g.Verdict.State != api.StateDown || strings.Contains(g.Headline(), "failsafe mode") != row.want || s.Nodes[1].FailsafePossible != row.want {
 			t.Errorf("%s: %s; %+v", name, g.Headline(), s.Nodes[1])

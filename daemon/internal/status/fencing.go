@@ -31,7 +31,7 @@ func obstacles(cl *snapshot.Cluster, g *snapshot.Group) (out []api.Problem) {
 // such a group before accept-loss, so there is no failed fence for [Blocked] to report.
 func unconfirmed(cl *snapshot.Cluster, g *snapshot.Group) api.Problem {
 	in := agreed(cl, g)
-	node, restored := in.Suspect.Node, in.Data.Writer == "" && in.Data.Former != ""
+	node, restored := in.Suspect.Node, in.Data.Primary == "" && in.Data.Former != ""
 	if !restored || g.Config.Protection != arbiter.ProtectLease || node == "" || !cl.Silent(node) {
 		return api.Problem{}
 	}
@@ -144,8 +144,8 @@ func watchdogCovers(cl *snapshot.Cluster, g *snapshot.Group, n snapshot.Node) bo
 // Blocked says why no node may take a group: its suspect must not be fenced, or the last finished
 // fence has failed, or no heir runs that could free it. It is zero otherwise.
 func Blocked(cl *snapshot.Cluster, g arbiter.Group) api.Problem {
-	if cl.Record.AwaitsHeir(g) {
-		return heirAwaited(cl, g)
+	if cl.Record.AwaitsSuccessor(g) {
+		return successorAwaited(cl, g)
 	}
 	if g.Suspect.IsZero() || g.Protection != arbiter.ProtectFence {
 		return claim.WhyNoExpiry(g)
@@ -196,8 +196,8 @@ func unidentified(cl *snapshot.Cluster) (out []api.Problem) {
 			_, recorded := cl.Record.Devices[n.Name][h.Device]
 			return h.Identity != "" && h.Err == nil && !recorded
 		}
-		_, beat := cl.Pulses[n.Name]
-		away := beat && cl.Presence(n.Name) < verdict.IsAwaited // its test has to wait
+		_, renewal := cl.Pulses[n.Name]
+		away := renewal && cl.Presence(n.Name) < verdict.IsAwaited // its test has to wait
 		checks := cl.Paths[n.Name].Checks
 		untried := slices.IndexFunc(checks, func(c snapshot.DeviceCheck) bool {
 			return c.Health.TrialKey != "" && cl.Record.Devices[n.Name][c.Health.TrialKey].Identity != snapshot.TrialPassed

@@ -45,7 +45,7 @@ func (j *judge) group(g *snapshot.Group, drift []dbstate.Problem) (api.Group, []
 	}
 	s.Database = databaseStatus(j.cl, g, drift)
 	v, forecast := j.forecast(g, &s)
-	if v.State == api.StateDown && g.Config.Protection != arbiter.ProtectVRRP && v.Cause.Code != problem.ReasonNoHeir && mayRenewUnseen(j.cl, s.Holder) {
+	if v.State == api.StateDown && g.Config.Protection != arbiter.ProtectVRRP && v.Cause.Code != problem.ReasonNoSuccessor && mayRenewUnseen(j.cl, s.Holder) {
 		v.Cause.What += "; " + s.Holder + " may only be cut off, and still serve in failsafe mode"
 	}
 	s.Verdict, s.Candidates = v, verdict.Candidates(forecast)
@@ -57,12 +57,12 @@ func (j *judge) group(g *snapshot.Group, drift []dbstate.Problem) (api.Group, []
 func (j *judge) addHandoverData(m *verdict.Member, g *snapshot.Group) {
 	db := cmp.Or(j.snap.Group(g.Config.Reads), g)
 	data := j.cl.Record.Groups[db.LedgerName].Data
-	if m.Name != data.Writer && m.Name != data.Partner && (data.Partner != "" || db != g) {
-		m.HandoverData = verdict.Asynchronous(db.Name, m.Name, data.Partner)
+	if m.Name != data.Primary && m.Name != data.Standby && (data.Standby != "" || db != g) {
+		m.HandoverData = verdict.Asynchronous(db.Name, m.Name, data.Standby)
 		return
 	}
 	if v := fitness.DataForMove(j.cl, g, m.Name); !v.Whole() {
-		m.Synchronous = m.Name == cmp.Or(data.Partner, fitness.Proof(j.cl, db).Side(data.Writer).Nominee)
+		m.Synchronous = m.Name == cmp.Or(data.Standby, fitness.Proof(j.cl, db).Side(data.Primary).Nominee)
 		m.HandoverData = verdict.Cause{Passing: v.Level == proof.Unproved, Problem: problem.Problem{
 			Code: v.Code, Group: g.Name, Node: cmp.Or(v.Node, m.Name), What: v.Why,
 		}.WithServerStates(g.Name)}
@@ -90,7 +90,7 @@ func applyForecast(s *api.Group) {
 		return
 	}
 	for _, c := range s.Candidates {
-		if c.Node != d.Partner {
+		if c.Node != d.Standby {
 			continue
 		}
 		for i := range d.Nodes {

@@ -33,17 +33,17 @@ func Groups(snap *snapshot.Snapshot, quorum bool, drift map[string][]dbstate.Pro
 }
 
 // Role returns this node's role in a group, and the reason for it.
-func Role(cl *snapshot.Cluster, member bool, is *claim.View, unfit api.Problem) (role string, why api.Problem) {
+func Role(cl *snapshot.Cluster, member bool, is *claim.View, ineligible api.Problem) (role string, why api.Problem) {
 	switch {
 	case cl.Arbiter:
 		return "arbiter", api.Problem{Code: problem.ReasonVotesOnly, What: "this node only votes"}
 	case !member:
 		return string(claim.Backup), api.Problem{Code: problem.ReasonNotAMember, What: "this node is not a member of the group"}
-	case unfit.IsZero() || is.Role != claim.Backup && is.Role != claim.Fault:
-	case unfit.Code == problem.ReasonStartDelay, unfit.Code == problem.NotPromoted && is.Role == claim.Backup:
-		return string(claim.Backup), unfit
+	case ineligible.IsZero() || is.Role != claim.Backup && is.Role != claim.Fault:
+	case ineligible.Code == problem.ReasonStartDelay, ineligible.Code == problem.NotPromoted && is.Role == claim.Backup:
+		return string(claim.Backup), ineligible
 	case is.Role == claim.Backup:
-		return string(claim.Fault), unfit
+		return string(claim.Fault), ineligible
 	}
 	return string(is.Role), is.Cause
 }
@@ -57,7 +57,7 @@ func groupStatus(cl *snapshot.Cluster, g *snapshot.Group, quorum bool) api.Group
 	name := g.LedgerName
 	entry := agreed(cl, g)
 	is := g.Machine
-	role, why := Role(cl, g.Config.Member, &is, g.Unfit)
+	role, why := Role(cl, g.Config.Member, &is, g.Ineligible)
 	s.Role = role
 	s.SetReason(why)
 	if g.Config.Member {
@@ -68,7 +68,7 @@ func groupStatus(cl *snapshot.Cluster, g *snapshot.Group, quorum bool) api.Group
 	}
 	if peer := g.ActivePeer; peer.Name != "" && !g.Config.Protected() && is.Role != claim.Holder {
 		s.Holder = peer.Name
-		if s.Role == string(claim.Backup) && g.Unfit.IsZero() && activeElsewhere(g) {
+		if s.Role == string(claim.Backup) && g.Ineligible.IsZero() && activeElsewhere(g) {
 			s.SetReason(api.Problem{Code: problem.ReasonVRRPBackup, What: fmt.Sprintf("%s is active at priority %d", peer.Name, peer.Priority)})
 		}
 	}
@@ -76,7 +76,7 @@ func groupStatus(cl *snapshot.Cluster, g *snapshot.Group, quorum bool) api.Group
 		s.Holder = entry.Holder.Node
 	}
 	if entry.Data.IsDetached() {
-		s.KeptFor = entry.Data.Writer
+		s.KeptFor = entry.Data.Primary
 	}
 	s.Held = held(cl, g, s.Holder, quorum)
 	s.Epoch, s.Suspect, s.Next = entry.Epoch, entry.Suspect.Node, entry.Next

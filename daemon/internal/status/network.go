@@ -97,7 +97,7 @@ func isOtherRouter(cl *snapshot.Cluster, h vrrp.Heard, ours []netip.Addr) bool {
 }
 
 // Conflict says what it means for a group that another host has one of its addresses.
-func Conflict(cl *snapshot.Cluster, g *snapshot.Group, s api.Stranger) api.Problem {
+func Conflict(cl *snapshot.Cluster, g *snapshot.Group, s api.AddressConflict) api.Problem {
 	p := api.Group{Name: g.Name, Up: g.Machine.Up}.Contest(s)
 	p.Node = cl.Self
 	return p

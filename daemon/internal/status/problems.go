@@ -23,7 +23,7 @@ func ownProblems(snap *snapshot.Snapshot, local *snapshot.Local, d Details) []ap
 		present(local.Ended, maintenanceProblem(snap), DrainStuck(cl)),
 		groupProblems(snap, obstacles, databaseProblems, failoverWarnings, conflictProblems, silentStrays, failbackSuspended),
 		certificateProblems(cl.Self, local.Certificates),
-		lockedNodes(snap), unidentified(cl), barred(cl), leftOff(cl), onStandby(snap), unrecorded(cl), unreleased(snap),
+		lockedNodes(snap), unidentified(cl), barred(cl), leftOff(cl), outOfService(snap), unrecorded(cl), unreleased(snap),
 		d.OtherFiles, failureProblems(snap, cl.Self), localProblems(snap, local),
 	)
 	own := make([]api.Problem, len(all)) // never null in JSON
@@ -175,10 +175,10 @@ func barred(cl *snapshot.Cluster) (out []api.Problem) {
 	return out
 }
 
-// onStandby names the nodes that were taken out of service, so that none is forgotten there.
-func onStandby(snap *snapshot.Snapshot) (out []api.Problem) {
+// outOfService names the nodes that were taken out of service, so that none is forgotten there.
+func outOfService(snap *snapshot.Snapshot) (out []api.Problem) {
 	for _, n := range snap.Cluster.Nodes {
-		if by := snap.Cluster.Record.Nodes[n.Name].Standby; by != "" {
+		if by := snap.Cluster.Record.Nodes[n.Name].OutOfService; by != "" {
 			p := problem.NewNodeOnStandby(n.Name, by)
 			if kept := keptOn(snap, n.Name); kept != "" {
 				p.What += kept

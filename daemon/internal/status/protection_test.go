@@ -17,7 +17,7 @@ func TestProtectionInForce(t *testing.T) {
 	}
 	for inLedger, entry := range terms {
 		for inFile, file := range terms {
-			entry.Holder, entry.Data = snapshottest.Boot("db2"), arbiter.Data{Writer: "db2", Partner: "db1"}
+			entry.Holder, entry.Data = snapshottest.Boot("db2"), arbiter.Data{Primary: "db2", Standby: "db1"}
 			snap := snapshottest.New(entry)
 			cl, g := snap.Cluster, snap.Group("db")
 			cl.Record.Groups["db"] = entry

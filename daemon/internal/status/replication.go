@@ -14,12 +14,12 @@ func addReplication(cl *snapshot.Cluster, g *snapshot.Group, d *api.Database) {
 	c := DatabaseCase(cl, g)
 	known := c.Remembering()
 	current := func(s proof.Side) bool { return s.Fresh && c.Heard(s.Node) && !cl.Record.Nodes[s.Node].Fenced }
-	primary := known.Side(d.Writer)
+	primary := known.Side(d.Primary)
 	for i := range d.Nodes {
 		n := &d.Nodes[i]
 		s := known.Side(n.Node)
 		n.Address, n.Role = g.Config.Servers[n.Node], d.RoleOf(*n)
-		n.State = serverState(*n, s, current(s), d.Writer)
+		n.State = serverState(*n, s, current(s), d.Primary)
 		r := s.Replication
 		if r == nil || !current(s) {
 			continue
@@ -28,7 +28,7 @@ func addReplication(cl *snapshot.Cluster, g *snapshot.Group, d *api.Database) {
 			n.Address = netip.AddrPortFrom(at.Addr(), r.Port).String()
 		}
 		n.Replication = api.Replication{Timeline: r.Timeline, LSN: r.LSN, GTID: r.GTID}
-		if current(primary) && primary.Open && s.Source == d.Writer && !s.Extra {
+		if current(primary) && primary.Writable && s.Source == d.Primary && !s.Errant {
 			n.LagMS, n.LagBytes = r.LagMS, r.LagBytes
 		}
 	}
@@ -47,13 +47,13 @@ func serverState(n api.DatabaseNode, s proof.Side, current bool, primary string)
 		return api.DatabaseRefusing
 	case !s.Up:
 		return unavailableState(s, r.Starting)
-	case n.Role == "" || n.Node == primary && s.Open:
+	case n.Role == "" || n.Node == primary && s.Writable:
 		return api.DatabaseRunning
 	case n.Node == primary:
 		return api.DatabaseReadOnly
 	case s.NotSetUp:
 		return api.DatabaseNotSetUp
-	case s.Open:
+	case s.Writable:
 		return api.DatabaseWritable
 	case s.Diverged():
 		return api.DatabaseDiverged

@@ -38,7 +38,7 @@ func unanswered(cl *snapshot.Cluster, g *snapshot.Group, r database.Report) prob
 		return problem.Found{Problem: down, Excuse: problem.Routine, Symptom: problem.ServerSilent}
 	case r.Serves && !r.Stop.Ordered:
 		return problem.Found{Problem: down}
-	case runs && data.Partner != cl.Self && data.Writer != cl.Self: // no client or commit waits for its start
+	case runs && data.Standby != cl.Self && data.Primary != cl.Self: // no client or commit waits for its start
 		return problem.Found{Problem: down, Excuse: problem.Working}
 	}
 	return problem.Found{Problem: down, Excuse: problem.Routine}

@@ -33,7 +33,7 @@ func newSite() *site {
 		s.Services[node] = findings.Reports{"db": {Items: []service.ItemReport{{Kind: service.KindUnit, Name: "nfs", Result: is}, {Kind: service.KindAddresses, Result: is}}}}
 		cl.Record.Findings[node] = findings.Encode(api.Findings{}, nil, nil, snapshottest.Boot(node))
 	}
-	snapshottest.Beat(cl, time.Second, "db1", "db2", "db3")
+	snapshottest.Renew(cl, time.Second, "db1", "db2", "db3")
 	return s
 }
 
@@ -43,7 +43,7 @@ func (s *site) change(node string, f func(*arbiter.Node, *service.Report)) {
 	n, r := s.Cluster.Record.Nodes[node], s.Services[node]["db"]
 	f(&n, &r)
 	s.Cluster.Record.Nodes[node], s.Services[node]["db"] = n, r
-	snapshottest.Beat(s.Cluster, s.Cluster.Now, node)
+	snapshottest.Renew(s.Cluster, s.Cluster.Now, node)
 }
 
 func (s *site) die() {
@@ -57,7 +57,7 @@ func (s *site) probe(p arbiter.Probe) {
 }
 
 func (s *site) silence() {
-	snapshottest.Beat(s.Cluster, time.Minute, "db1", "db2")
+	snapshottest.Renew(s.Cluster, time.Minute, "db1", "db2")
 	delete(s.Services, "db3")
 }
 
@@ -173,10 +173,10 @@ func TestTheRestAfterAFailedStartIsNoSecondTask(t *testing.T) {
 	for why, want := range map[string]int{"nfs: killed": 1, "check link is bad": 2} {
 		s := newSite()
 		s.silence()
-		s.Group("db").Unfit = api.Problem{Code: problem.NodeUnfit, What: why}
+		s.Group("db").Ineligible = api.Problem{Code: problem.NodeIneligible, What: why}
 		s.Failures = map[string]map[string]lasterror.Last{"db1": {"db": {Start: problem.Failure{Step: problem.StepStart, Detail: "nfs: killed"}}}}
 		got := s.status()
-		tasks := slices.DeleteFunc(got.Problems, func(p api.Problem) bool { return p.Code != problem.NodeUnfit && p.Code != problem.PromoteFailed })
+		tasks := slices.DeleteFunc(got.Problems, func(p api.Problem) bool { return p.Code != problem.NodeIneligible && p.Code != problem.PromoteFailed })
 		if len(tasks) != want || got.Groups[0].Verdict.State != api.StateNoFailover {
 			t.Errorf("%s: %s; the tasks are %q", why, got.Groups[0].Headline(), tasks)
 		}

@@ -63,7 +63,7 @@ func Build(snap *snapshot.Snapshot, local *snapshot.Local, d Details) api.Status
 
 func nodeStatus(snap *snapshot.Snapshot, n snapshot.Node, own *claim.WatchdogView) api.Machine {
 	cl := snap.Cluster
-	m := api.Machine{Name: n.Name, Self: n.Name == cl.Self, Role: "member", BeatAgeMS: -1}
+	m := api.Machine{Name: n.Name, Self: n.Name == cl.Self, Role: "member", RenewalAgeMS: -1}
 	if path, checked := cl.Paths[n.Name]; checked {
 		m.FencePathOK = new(path.Fault == nil)
 		m.FencePaths = pathStatus(path, cl.Now, n.Name, cl.Record.Devices[n.Name])
@@ -79,16 +79,16 @@ func nodeStatus(snap *snapshot.Snapshot, n snapshot.Node, own *claim.WatchdogVie
 		m.Voter = new(slices.Contains(voters, n.Name))
 	}
 	if p, ok := cl.Pulses[n.Name]; ok {
-		m.BeatAgeMS, m.Fenced = (cl.Now - p.At).Milliseconds(), p.Node.Fenced
+		m.RenewalAgeMS, m.Fenced = (cl.Now - p.At).Milliseconds(), p.Node.Fenced
 		m.PoweredOn, m.PowerOwed = poweredOn(cl, n.Name), powerOwed(cl, n.Name)
-		m.Barred, m.Standby = p.Node.Barred, cl.Record.Nodes[n.Name].Standby
+		m.Barred, m.OutOfService = p.Node.Barred, cl.Record.Nodes[n.Name].OutOfService
 		m.Drain = api.DrainState(cl.Record.Nodes[n.Name].Drain.State)
 		_, m.Returned = cl.FormerBoot(n.Name)
 		m.Failsafe, m.FailsafePossible = holdsByPromises(snap, n.Name), mayRenewUnseen(cl, n.Name)
 		m.Silent = cl.Silent(n.Name) && !m.Failsafe
 		m.Boot = p.Node.Boot.Kernel + "/" + p.Node.Boot.Incarnation
 		if n.Name != cl.Self && !m.Silent && !m.Fenced && !m.Failsafe {
-			m.Findings, m.Unfit, m.Managers = findingsOf(snap, n.Name), p.Node.AllUnfit(), p.Node.Managers()
+			m.Findings, m.Ineligible, m.Managers = findingsOf(snap, n.Name), p.Node.AllIneligible(), p.Node.Managers()
 		}
 	}
 	return m
@@ -98,7 +98,7 @@ func nodeStatus(snap *snapshot.Snapshot, n snapshot.Node, own *claim.WatchdogVie
 // wrote them and still beats.
 func findingsOf(snap *snapshot.Snapshot, node string) *api.Findings {
 	cl := snap.Cluster
-	if _, beat := cl.Pulses[node]; !beat || cl.Record.Nodes[node].Fenced || cl.Silent(node) {
+	if _, renewal := cl.Pulses[node]; !renewal || cl.Record.Nodes[node].Fenced || cl.Silent(node) {
 		return nil
 	}
 	f := findings.Of(&cl.Record, node)

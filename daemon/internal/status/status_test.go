@@ -22,9 +22,9 @@ func TestAReasonReachesTheStatus(t *testing.T) {
 		role   claim.Role
 	}{
 		problem.ReasonHolding:    {func(g *snapshot.Group) { g.Machine = holding }, claim.Holder},
-		problem.ReasonContested:  {func(g *snapshot.Group) { g.Machine, g.Conflicts = holding, []api.Stranger{{}} }, claim.Holder},
-		problem.NodeUnfit:        {func(g *snapshot.Group) { g.Unfit = api.Problem{Code: problem.NodeUnfit, What: "no disk"} }, claim.Fault},
-		problem.ReasonStartDelay: {func(g *snapshot.Group) { g.Unfit = api.Problem{Code: problem.ReasonStartDelay, What: "wait"} }, claim.Backup},
+		problem.ReasonContested:  {func(g *snapshot.Group) { g.Machine, g.Conflicts = holding, []api.AddressConflict{{}} }, claim.Holder},
+		problem.NodeIneligible:   {func(g *snapshot.Group) { g.Ineligible = api.Problem{Code: problem.NodeIneligible, What: "no disk"} }, claim.Fault},
+		problem.ReasonStartDelay: {func(g *snapshot.Group) { g.Ineligible = api.Problem{Code: problem.ReasonStartDelay, What: "wait"} }, claim.Backup},
 		problem.ReasonNotAMember: {func(g *snapshot.Group) { g.Config.Member = false }, claim.Backup},
 	} {
 		snap := snapshottest.New(arbiter.Group{})
@@ -49,7 +49,7 @@ func TestAgesAndDeadlinesCountFromTheSnapshot(t *testing.T) {
 	}
 }
 
-func TestAGroupIsHeldWhileItsHolderBeats(t *testing.T) {
+func TestAGroupIsHeldWhileItsHolderRenews(t *testing.T) {
 	snap := snapshottest.New(arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db2")})
 	cl := snap.Cluster
 	db := snap.Group("db")
@@ -62,11 +62,11 @@ func TestAGroupIsHeldWhileItsHolderBeats(t *testing.T) {
 	if held(cl, db, "", true) || held(cl, db, "db1", true) {
 		t.Error("nobody has it, or this node, which has not brought it up")
 	}
-	cl.Record.Nodes["db2"] = arbiter.Node{Boot: arbiter.Boot{Node: "db2", Kernel: "next", Incarnation: "i"}, Beat: 2}
+	cl.Record.Nodes["db2"] = arbiter.Node{Boot: arbiter.Boot{Node: "db2", Kernel: "next", Incarnation: "i"}, Renewals: 2}
 	if held(cl, db, "db2", true) {
 		t.Error("its holder has booted since")
 	}
-	cl.Record.Nodes["db2"] = arbiter.Node{Boot: snapshottest.Boot("db2"), Beat: 1}
+	cl.Record.Nodes["db2"] = arbiter.Node{Boot: snapshottest.Boot("db2"), Renewals: 1}
 	cl.Now = cl.SilentAt("db2")
 	if held(cl, db, "db2", true) {
 		t.Error("its holder is silent")

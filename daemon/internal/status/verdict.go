@@ -55,7 +55,7 @@ func newJudge(snap *snapshot.Snapshot, quorum bool) *judge {
 // is fresher.
 func (j *judge) addNode(n snapshot.Node) {
 	in := j.cl.Record.Nodes[n.Name]
-	out := verdict.Node{Presence: j.cl.Presence(n.Name), Barred: in.Barred, Standby: in.Standby, Watchdog: n.Watchdog}
+	out := verdict.Node{Presence: j.cl.Presence(n.Name), Barred: in.Barred, OutOfService: in.OutOfService, Watchdog: n.Watchdog}
 	out.Failsafe = holdsByPromises(j.snap, n.Name)
 	f := findingsOf(j.snap, n.Name)
 	if f != nil {
@@ -66,13 +66,13 @@ func (j *judge) addNode(n snapshot.Node) {
 		out.FencedFor, out.PoweredOn = fencedFor(j.cl, in.Boot), poweredOn(j.cl, n.Name)
 		out.PowerOwed = powerOwed(j.cl, n.Name)
 	case n.Name == j.cl.Self:
-		out.CanFence, out.NoQuorumWithout, out.Unfit = canFence(j.cl), noQuorumWithout(j.cl), map[string]string{}
+		out.CanFence, out.NoQuorumWithout, out.Ineligible = canFence(j.cl), noQuorumWithout(j.cl), map[string]string{}
 		out.Locks = locks(lockedNodes(j.snap))
 		j.noteProblems(n.Name, slices.Concat(j.snap.Own, outOfReach(j.snap), groupProblems(j.snap, lackedAddresses, conflictProblems)))
 		out.Managers, out.NoVote = map[string]string{}, fullDisk(n.Name, j.cl.Health.Problems)
 		for _, g := range j.snap.Groups {
-			if !g.Unfit.IsZero() {
-				out.Unfit[g.Name], out.Managers[g.Name] = arbiter.Brief(g.Unfit.What), fitness.Manager(g.Unfit, g.Checks)
+			if !g.Ineligible.IsZero() {
+				out.Ineligible[g.Name], out.Managers[g.Name] = arbiter.Brief(g.Ineligible.What), fitness.Manager(g.Ineligible, g.Checks)
 			}
 		}
 	case f != nil:
@@ -81,7 +81,7 @@ func (j *judge) addNode(n snapshot.Node) {
 		j.noteProblems(n.Name, f.Problems)
 		fallthrough
 	default:
-		out.Unfit, out.Managers = in.AllUnfit(), in.Managers()
+		out.Ineligible, out.Managers = in.AllIneligible(), in.Managers()
 	}
 	j.cluster.Nodes[n.Name] = out
 }
@@ -205,16 +205,16 @@ func (j *judge) forecast(g *snapshot.Group, s *api.Group) (api.Verdict, []verdic
 	}
 	if s.Suspect != "" {
 		facts.Blocked, facts.FormerBoot = Blocked(j.cl, in), j.cl.Record.Nodes[s.Suspect].Boot != in.Suspect
-		facts.AwaitsHeir = j.cl.Record.AwaitsHeir(in)
+		facts.AwaitsSuccessor = j.cl.Record.AwaitsSuccessor(in)
 		if f, open := j.cl.Record.OpenFence(s.Suspect); open && j.cl.Presence(f.By.Node) == verdict.IsAlive {
 			facts.Fencer = f.By.Node
 		}
 	}
 	for _, name := range g.Config.Members {
 		m := verdict.Member{Name: name, Failure: j.snap.Failures[name][g.Name].First(), OtherFile: j.files[name].Withholds(g.Name, name)}
-		unfit := j.cluster.Nodes[name].Unfit[g.Name]
-		m.Resting = m.Failure.Step == problem.StepStart && unfit == arbiter.Brief(m.Failure.Detail)
-		m.Contest, m.NoHeir = j.conflicts[nodeGroup{name, g.Name}], noHeir(j.cl, in, name)
+		ineligible := j.cluster.Nodes[name].Ineligible[g.Name]
+		m.Resting = m.Failure.Step == problem.StepStart && ineligible == arbiter.Brief(m.Failure.Detail)
+		m.Contest, m.NoSuccessor = j.conflicts[nodeGroup{name, g.Name}], noSuccessor(j.cl, in, name)
 		m.Unready = worse(j.unready[nodeGroup{name, g.Name}], j.unready[nodeGroup{name, ""}])
 		j.addData(&m, g, s)
 		j.addHandoverData(&m, g)
@@ -241,16 +241,16 @@ func (j *judge) addData(m *verdict.Member, g *snapshot.Group, s *api.Group) {
 		return
 	}
 	name := g.LedgerName
-	standby := j.cl.Record.Groups[name].Data.Partner
+	standby := j.cl.Record.Groups[name].Data.Standby
 	reported, _ := j.cl.Record.Nodes[m.Name].Server(name)
-	refusal := j.cl.Record.MayWrite(name, m.Name, reported.Life)
+	refusal := j.cl.Record.MayWrite(name, m.Name, reported.RunID)
 	if refusal != nil {
 		m.Data = verdict.MayNotOpen(g.Name, m.Name, refusal)
 	}
 	own := DatabaseCase(j.cl, g)
 	own.Members = []string{m.Name} // without a synchronous standby, each replica has its own reason
 	switch successor, why := g.Proof.Successor(j.cl.Now, own); {
-	case standby != "" && m.Name != standby && m.Name != j.cl.Record.Groups[name].Data.Writer:
+	case standby != "" && m.Name != standby && m.Name != j.cl.Record.Groups[name].Data.Primary:
 		m.Asynchronous = true
 	case !s.Held:
 	case m.Name == successor:
@@ -263,8 +263,8 @@ func (j *judge) addData(m *verdict.Member, g *snapshot.Group, s *api.Group) {
 // addReadData is addData for the readers' addresses of a database. The writer gets them when its
 // partner is gone.
 func (j *judge) addReadData(m *verdict.Member, g, of *snapshot.Group, held bool) {
-	m.FitOnceAlone = held && m.Name == j.cl.Record.Groups[of.LedgerName].Data.Writer
-	if m.FitOnceAlone || j.cluster.Nodes[m.Name].Unfit[g.Name] == "" {
+	m.FitOnceAlone = held && m.Name == j.cl.Record.Groups[of.LedgerName].Data.Primary
+	if m.FitOnceAlone || j.cluster.Nodes[m.Name].Ineligible[g.Name] == "" {
 		m.Doubt = dataCause(DatabaseCase(j.cl, of).Unreadable(m.Name))
 		return
 	}

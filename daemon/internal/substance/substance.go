@@ -34,7 +34,7 @@ func stillDatabase(d *api.Database) *api.Database {
 func Of(s api.Status) string {
 	s.Nodes, s.Groups = slices.Clone(s.Nodes), slices.Clone(s.Groups)
 	for i := range s.Nodes {
-		s.Nodes[i].BeatAgeMS = min(s.Nodes[i].BeatAgeMS, 0)
+		s.Nodes[i].RenewalAgeMS = min(s.Nodes[i].RenewalAgeMS, 0)
 		s.Nodes[i].FencePaths = slices.Clone(s.Nodes[i].FencePaths)
 		for j := range s.Nodes[i].FencePaths {
 			s.Nodes[i].FencePaths[j].CheckAgeMS = 0
@@ -48,7 +48,7 @@ func Of(s api.Status) string {
 	for i := range s.Served {
 		nodes := slices.Clone(s.Served[i].Nodes)
 		for j := range nodes {
-			nodes[j].BeatAgeMS = min(nodes[j].BeatAgeMS, 0)
+			nodes[j].RenewalAgeMS = min(nodes[j].RenewalAgeMS, 0)
 		}
 		s.Served[i].Nodes = nodes
 	}

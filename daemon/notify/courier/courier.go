@@ -48,18 +48,18 @@ type Route struct {
 
 // Office hands every event to the routes that want it.
 type Office struct {
-	log     *slog.Logger
-	began   time.Time
-	routes  []*route
-	running sync.WaitGroup
-	life    context.Context
-	end     context.CancelCauseFunc
+	log      *slog.Logger
+	began    time.Time
+	routes   []*route
+	running  sync.WaitGroup
+	lifetime context.Context
+	end      context.CancelCauseFunc
 }
 
 // Open is an office at work, until [Office.Close].
 func Open(log *slog.Logger, routes ...Route) *Office {
 	o := &Office{log: log, began: time.Now()}
-	o.life, o.end = context.WithCancelCause(context.Background())
+	o.lifetime, o.end = context.WithCancelCause(context.Background())
 	for _, r := range routes {
 		o.routes = append(o.routes, &route{
 			Route: r, office: o, lanes: map[string]*lane{}, slots: make(chan struct{}, max(r.PerGroup, 1)),
@@ -194,7 +194,7 @@ func (r *route) work(l *lane) {
 	for r.await(l) {
 		select {
 		case r.slots <- struct{}{}:
-		case <-r.office.life.Done():
+		case <-r.office.lifetime.Done():
 			return
 		}
 		r.deliver(l)
@@ -211,7 +211,7 @@ func (r *route) await(l *lane) bool {
 		r.mu.Unlock()
 		wait := at - r.office.now()
 		switch {
-		case r.office.life.Err() != nil, closed && !some:
+		case r.office.lifetime.Err() != nil, closed && !some:
 			return false
 		case some && wait <= 0:
 			return true
@@ -227,14 +227,14 @@ func (r *route) await(l *lane) bool {
 		case <-probeDue:
 			r.recheck(probe)
 		case <-l.poke:
-		case <-r.office.life.Done():
+		case <-r.office.lifetime.Done():
 		}
 	}
 }
 
 // recheck ends the trouble if the probe succeeds. Its time limit is short, because the next event waits.
 func (r *route) recheck(failure probeError) {
-	ctx, cancel := context.WithTimeout(r.office.life, 3*time.Second)
+	ctx, cancel := context.WithTimeout(r.office.lifetime, 3*time.Second)
 	defer cancel()
 	if failure.Probe(ctx) == nil {
 		r.mu.Lock()
@@ -251,7 +251,7 @@ func (r *route) deliver(l *lane) {
 	if len(events) == 0 {
 		return
 	}
-	err := r.Target.Deliver(r.office.life, events, missed)
+	err := r.Target.Deliver(r.office.lifetime, events, missed)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.untold += l.Done(r.office.now(), err)

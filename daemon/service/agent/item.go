@@ -34,7 +34,7 @@ func New(env service.Env, spec service.Spec) service.Item { return &item{env: en
 // once something is mounted below it.
 func (it *item) Start(ctx context.Context) error {
 	it.stopping, it.timeouts = false, 0
-	switch found := it.Look(ctx, service.Stopped); found.State {
+	switch found := it.Inspect(ctx, service.Stopped); found.State {
 	case service.Running:
 		return nil
 	case service.Invalid, service.Unknown:
@@ -75,7 +75,7 @@ func (it *item) change(ctx context.Context, do action) (answer, error) {
 	return said, nil
 }
 
-func (it *item) Look(ctx context.Context, expected service.State) service.Result {
+func (it *item) Inspect(ctx context.Context, expected service.State) service.Result {
 	do := probe
 	if expected == service.Running {
 		do, it.active = monitor, true

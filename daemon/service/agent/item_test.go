@@ -60,7 +60,7 @@ func TestEnvironment(t *testing.T) {
 	t.Setenv("NOTIFY_SOCKET", "the daemon's")
 	s.on("monitor", `echo "$OCF_RESOURCE_INSTANCE,$OCF_RESKEY_password,$NOTIFY_SOCKET,${PATH##*:},$OCF_RESKEY_CRM_meta_timeout,$OCF_RESKEY_CRM_meta_interval,$OCF_CHECK_LEVEL" >seen`)
 	for expected, end := range map[service.State]string{service.Stopped: "0,", service.Running: "10000,10"} {
-		s.Look(t.Context(), expected)
+		s.Inspect(t.Context(), expected)
 		if got, want := shell(t, `cat "$HA_RSCTMP/seen"`), "web-own,two $words,,/sbin,72000,"+end; got != want {
 			t.Errorf("%s: got %s, want %s", expected, got, want)
 		}

@@ -81,7 +81,7 @@ func (s *subject) finds(expected, want service.State, why string) {
 
 func (s *subject) findsIn(ctx context.Context, expected, want service.State, why string) {
 	s.t.Helper()
-	if got := s.Look(ctx, expected); got.State != want || !strings.Contains(got.Why, why) {
+	if got := s.Inspect(ctx, expected); got.State != want || !strings.Contains(got.Why, why) {
 		s.t.Fatalf("expected to be %s, it is %+v; want %s with %q\n%s", expected, got, want, why, &s.log)
 	}
 }

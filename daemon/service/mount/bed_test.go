@@ -68,7 +68,7 @@ func playUser(role string) {
 		err = unix.Chroot(dir)
 	case "daemon":
 		spec := service.Spec{Name: os.Getenv("MNT"), Mount: service.Mount{Device: os.Getenv("DEV")}}
-		fmt.Println(New(service.Env{}, spec).Look(context.Background(), service.Stopped))
+		fmt.Println(New(service.Env{}, spec).Inspect(context.Background(), service.Stopped))
 		os.Exit(0)
 	case "fsck":
 		_, err = unix.Open(os.Getenv("DEV"), unix.O_RDWR|unix.O_EXCL, 0)
@@ -182,8 +182,8 @@ func (b *bed) user(script string) process {
 
 func (b *bed) lives(p process, want bool) {
 	b.Helper()
-	if lives := p.link("exe") != ""; lives != want {
-		b.Errorf("%v lives: %v; note: %s", p, lives, b.note)
+	if alive := p.link("exe") != ""; alive != want {
+		b.Errorf("%v lives: %v; note: %s", p, alive, b.note)
 	}
 }
 
@@ -209,9 +209,9 @@ func (b *bed) within(d time.Duration) context.Context {
 
 const patience = 30 * time.Second
 
-func (b *bed) looks(expected, want service.State, why string) {
+func (b *bed) checks(expected, want service.State, why string) {
 	b.Helper()
-	if r := b.item.Look(b.within(patience), expected); r.State != want || !strings.Contains(r.Why, why) {
+	if r := b.item.Inspect(b.within(patience), expected); r.State != want || !strings.Contains(r.Why, why) {
 		b.Fatalf("look: %+v; want %s, %q", r, want, why)
 	}
 }
@@ -219,13 +219,13 @@ func (b *bed) looks(expected, want service.State, why string) {
 func (b *bed) start() {
 	b.Helper()
 	b.must(b.item.Start(b.within(patience)))
-	b.looks(service.Running, service.Running, "")
+	b.checks(service.Running, service.Running, "")
 }
 
 func (b *bed) stop() {
 	b.Helper()
 	b.must(b.item.Stop(b.within(patience)))
-	b.looks(service.Stopped, service.Stopped, "")
+	b.checks(service.Stopped, service.Stopped, "")
 }
 
 // free stops the item, and asks the kernel itself whether the device is free.

@@ -31,7 +31,7 @@ func TestAPartOfAnotherDeviceIsInvalid(t *testing.T) {
 	holders := "/sys/class/block/${DEV##*/}/holders"
 	b.user(`mkdir -p h/dm-0/dm; echo mpatha >h/dm-0/dm/name; mount --bind h ` + holders + `; play fsck`)
 	defer b.sh("umount " + holders)
-	b.looks(service.Stopped, service.Invalid, "part of the device mpatha")
+	b.checks(service.Stopped, service.Invalid, "part of the device mpatha")
 	b.finds(true, "part of the device mpatha")
 }
 
@@ -72,7 +72,7 @@ func TestCheck(t *testing.T) {
 			b.sh(c.script)
 			b.finds(c.refuses, c.what)
 			if b.restart(); c.refuses {
-				b.looks(service.Stopped, service.Invalid, c.what)
+				b.checks(service.Stopped, service.Invalid, c.what)
 			}
 		})
 	}

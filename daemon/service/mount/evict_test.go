@@ -114,7 +114,7 @@ func TestStopNamesWhatItMayNotEnd(t *testing.T) {
 				b.T = inner
 				occupy(b)
 				b.fails(b.item.Stop, why)
-				b.looks(service.Stopped, service.Running, "")
+				b.checks(service.Stopped, service.Running, "")
 			})
 			b.T = t
 			b.free()
@@ -131,7 +131,7 @@ func TestStopNeverEndsFsck(t *testing.T) {
 	b.start()
 	fsck := b.user(`umount "$MNT"; play fsck`)
 	b.fails(b.item.Stop, "with the device open")
-	b.looks(service.Stopped, service.Failed, "is in use")
+	b.checks(service.Stopped, service.Failed, "is in use")
 	b.lives(fsck, true)
 }
 
@@ -157,13 +157,13 @@ func TestWhatIsNotItsOwnIsLeftAlone(t *testing.T) {
 			user := b.user(`mkdir -p mnt "$MNT"; ` + c.script)
 			mounts := "grep -e $DEV -e other " + user.path("mountinfo") + " || :"
 			before := b.sh(mounts)
-			b.looks(service.Stopped, c.state, c.why)
-			b.looks(service.Running, c.state, c.why)
+			b.checks(service.Stopped, c.state, c.why)
+			b.checks(service.Running, c.state, c.why)
 			b.fails(b.item.Start, c.why)
 			if err := b.item.Stop(b.within(patience)); (err != nil) != (c.state == service.Failed) {
 				t.Errorf("stop: %v", err)
 			}
-			b.looks(service.Stopped, c.state, c.why)
+			b.checks(service.Stopped, c.state, c.why)
 			b.lives(user, true)
 			if after := b.sh(mounts); after != before {
 				t.Errorf("mounts before:\n%s\nafter:\n%s", before, after)
@@ -178,7 +178,7 @@ func TestAStopEndsTheRightToUnmount(t *testing.T) {
 	b := newBed(t, "ext4")
 	b.start()
 	b.sh(`umount "$MNT"`)
-	b.looks(service.Running, service.Stopped, "not mounted")
+	b.checks(service.Running, service.Stopped, "not mounted")
 	b.sh(`mkdir mnt; mount $DEV mnt; mount -t tmpfs other "$MNT"`)
 	b.free()
 	b.sh(`mountpoint "$MNT"; mount $DEV mnt`)
@@ -195,7 +195,7 @@ func TestABackupSparesAHolderOnTheSameLoopDevice(t *testing.T) {
 	b.stop()
 	b.fails(b.item.Start, "is in use")
 	stray := b.user(`mount $DEV "$MNT"; cd "$MNT"; idle`)
-	b.looks(service.Stopped, service.Running, "")
+	b.checks(service.Stopped, service.Running, "")
 	b.stop()
 	b.lives(stray, false)
 	b.lives(holder, true)
@@ -205,6 +205,6 @@ func TestABackupSparesAHolderOnTheSameLoopDevice(t *testing.T) {
 	b.start()
 	b.user(`exec unshare -m sh -c "$IDLE"`)
 	b.restart()
-	b.looks(service.Running, service.Running, "")
+	b.checks(service.Running, service.Running, "")
 	b.free()
 }

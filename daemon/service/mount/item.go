@@ -78,10 +78,10 @@ func (it *item) post(text string) {
 func (it *item) Start(ctx context.Context) error { return it.inTurn(ctx, it.start) }
 func (it *item) Stop(ctx context.Context) error  { return it.inTurn(ctx, it.stop) }
 
-func (it *item) Look(ctx context.Context, expected service.State) service.Result {
+func (it *item) Inspect(ctx context.Context, expected service.State) service.Result {
 	var r service.Result
 	err := it.inTurn(ctx, func(ctx context.Context) (err error) {
-		r, err = it.look(ctx, expected)
+		r, err = it.inspect(ctx, expected)
 		it.last = r.State
 		return err
 	})

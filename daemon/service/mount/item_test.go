@@ -50,11 +50,11 @@ func TestNames(t *testing.T) {
 			b := newBed(t, "ext4")
 			b.spec.Mount.Device = b.sh(script)
 			b.restart()
-			b.looks(service.Stopped, service.Stopped, "")
+			b.checks(service.Stopped, service.Stopped, "")
 			b.start()
 			b.sh(`test -d "$MNT/lost+found"`)
 			b.restart()
-			b.looks(service.Stopped, service.Running, "")
+			b.checks(service.Stopped, service.Running, "")
 			b.free()
 		})
 	}
@@ -84,7 +84,7 @@ func TestASnapshotWithTheSameLabelIsNotTakenForTheDisk(t *testing.T) {
 			b.start()
 			b.sh("COPY=" + b.attach("snapshot") + "; mkfs.ext4 -q -L 'my disk' $COPY; " + script)
 			b.restart()
-			b.looks(service.Running, service.Running, "")
+			b.checks(service.Running, service.Running, "")
 			b.free()
 		})
 	}
@@ -123,7 +123,7 @@ func TestADeviceThatComesLate(t *testing.T) {
 	b.user(`echo; sleep 0.3; ln -s $DEV late`)
 	b.start()
 	b.sh("rm late")
-	b.looks(service.Running, service.Running, "")
+	b.checks(service.Running, service.Running, "")
 	b.free()
 }
 
@@ -132,11 +132,11 @@ func TestADeviceThatTurnsOutWrongFailsNoStop(t *testing.T) {
 	b := newBed(t, "ext4")
 	b.spec.Mount.Device = b.dir + "/late"
 	b.restart()
-	b.looks(service.Stopped, service.Stopped, "")
+	b.checks(service.Stopped, service.Stopped, "")
 	b.sh("mkdir late")
 	b.fails(b.item.Start, "not a block device")
 	b.stop()
-	b.looks(service.Stopped, service.Invalid, "not a block device")
+	b.checks(service.Stopped, service.Invalid, "not a block device")
 }
 
 func TestAFailedStartSaysWhyAndStops(t *testing.T) {
@@ -171,7 +171,7 @@ func TestFaults(t *testing.T) {
 			b.start()
 			user := b.user(`cd "$MNT"; idle`)
 			b.sh(c.script)
-			b.looks(service.Running, service.Failed, c.why)
+			b.checks(service.Running, service.Failed, c.why)
 			b.free()
 			b.lives(user, false)
 		})
@@ -195,9 +195,9 @@ func TestAVanishedDeviceIsUnmounted(t *testing.T) {
 	b.start()
 	b.sh(`rm $DEV link; mount -t tmpfs none /sys/dev/block; mkdir /sys/dev/block/1:1`)
 	defer b.sh(`umount /sys/dev/block`)
-	b.looks(service.Running, service.Failed, "has vanished")
+	b.checks(service.Running, service.Failed, "has vanished")
 	b.restart()
-	b.looks(service.Running, service.Failed, "has vanished")
+	b.checks(service.Running, service.Failed, "has vanished")
 	b.stop()
 	b.sh(`! mountpoint "$MNT"`)
 }
@@ -225,7 +225,7 @@ func TestADeadDiskCostsOneGoroutine(t *testing.T) {
 		}
 		ctx, cancel = context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if r := it.Look(ctx, service.Stopped); r.State != service.Unknown {
+		if r := it.Inspect(ctx, service.Stopped); r.State != service.Unknown {
 			t.Errorf("a look beside it: %+v", r)
 		}
 	})
@@ -242,9 +242,9 @@ func TestAnUnmountThatHangsIsNotStopped(t *testing.T) {
 	b.start()
 	san.sh(`fsfreeze -f "$MNT"`)
 	defer thaw(san.spec.Name)
-	b.looks(service.Running, service.Running, "")
+	b.checks(service.Running, service.Running, "")
 	b.fails(b.item.Stop, "is not responding")
-	if r := b.item.Look(b.within(100*time.Millisecond), service.Stopped); r.State != service.Unknown {
+	if r := b.item.Inspect(b.within(100*time.Millisecond), service.Stopped); r.State != service.Unknown {
 		t.Errorf("look: %+v", r)
 	}
 	san.sh(`fsfreeze -u "$MNT"`)

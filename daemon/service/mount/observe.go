@@ -57,7 +57,7 @@ func (v view) use() string {
 	return v.device.node + " is in use: in another mount namespace, after umount -l, or by a program such as fsck"
 }
 
-func (o *observer) look(ctx context.Context, expected service.State) (service.Result, error) {
+func (o *observer) inspect(ctx context.Context, expected service.State) (service.Result, error) {
 	v, err := o.observe(ctx, false)
 	switch {
 	case err != nil:

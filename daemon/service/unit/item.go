@@ -20,7 +20,7 @@ type item struct {
 	m    *Manager
 	env  service.Env
 	name string
-	// stopped holds from a successful Stop to the next Look. That Look must confirm the stop even if
+	// stopped holds from a successful Stop to the next Inspect. That Inspect must confirm the stop even if
 	// the unit was masked or uninstalled while it ran.
 	stopped bool
 }
@@ -101,13 +101,13 @@ func (it *item) Stop(ctx context.Context) error {
 	return nil
 }
 
-// Look implements [service.Item]. It makes one change: it closes a gate that an earlier daemon left
+// Inspect implements [service.Item]. It makes one change: it closes a gate that an earlier daemon left
 // open, if the unit is stopped and should be.
-func (it *item) Look(ctx context.Context, expected service.State) service.Result {
+func (it *item) Inspect(ctx context.Context, expected service.State) service.Result {
 	if err := checkUsable(it.name); err != nil {
 		return service.Result{State: service.Invalid, Why: err.Error()}
 	}
-	r, err := it.look(ctx, expected)
+	r, err := it.inspect(ctx, expected)
 	if err != nil {
 		return service.Result{State: service.Unknown, Why: printable.Line(err.Error())}
 	}
@@ -115,7 +115,7 @@ func (it *item) Look(ctx context.Context, expected service.State) service.Result
 	return r
 }
 
-func (it *item) look(ctx context.Context, expected service.State) (r service.Result, err error) {
+func (it *item) inspect(ctx context.Context, expected service.State) (r service.Result, err error) {
 	s, err := resolve(ctx, it.name)
 	if err != nil {
 		return r, err
@@ -140,7 +140,7 @@ func (it *item) look(ctx context.Context, expected service.State) (r service.Res
 	case !s.down(), s.hasJob() && (open || !s.gated()): // a closed gate makes a job harmless, as at boot
 		return service.Result{State: service.Changing, Why: "the unit is " + s.phase()}, nil
 	case open && expected == service.Stopped && it.m.gates.close(s.id()) == nil:
-		return it.look(ctx, expected)
+		return it.inspect(ctx, expected)
 	}
 	left, err := remains(units)
 	if err != nil {

@@ -83,7 +83,7 @@ func (r *rig) await(condition string) {
 
 func (r *rig) sees(expected, want service.State, why string) {
 	r.Helper()
-	if got := r.item.Look(r.within(patience), expected); got.State != want || !strings.Contains(got.Why, why) {
+	if got := r.item.Inspect(r.within(patience), expected); got.State != want || !strings.Contains(got.Why, why) {
 		r.Fatalf("got %+v, want %s with %q", got, want, why)
 	}
 }

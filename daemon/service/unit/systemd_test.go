@@ -252,7 +252,7 @@ func TestASilentSystemdProvesNothing(t *testing.T) {
 	r.start()
 	r.sh("systemd-run --unit reexec sh -c 'for i in 1 2 3; do systemctl daemon-reexec; done; touch /run/reexec'")
 	for r.sh("test -e /run/reexec || echo more") != "" {
-		if got := r.item.Look(r.within(patience), service.Running); got.State != service.Running && got.State != service.Unknown {
+		if got := r.item.Inspect(r.within(patience), service.Running); got.State != service.Running && got.State != service.Unknown {
 			t.Fatalf("got %+v", got)
 		}
 	}

@@ -59,7 +59,7 @@ func TestWithoutSystemd(t *testing.T) {
 	}
 	m := NewManager(Options{RunDir: t.TempDir(), Units: []string{"a.service"}})
 	it, ctx := m.Item(service.Env{}, service.Spec{Name: "a.service"}), t.Context()
-	if m.Sync(ctx) != nil || it.Start(ctx) == nil || it.Stop(ctx) != nil || it.Look(ctx, service.Stopped).State != service.Invalid {
+	if m.Sync(ctx) != nil || it.Start(ctx) == nil || it.Stop(ctx) != nil || it.Inspect(ctx, service.Stopped).State != service.Invalid {
 		t.Error("want an invalid item, of which only the start fails")
 	}
 	if found := Check(ctx, "a.service"); len(found) != 1 || !found[0].Missing {

@@ -12,7 +12,7 @@ import (
 	"github.com/solevip/solevip/test/kit/need"
 )
 
-const server, stranger = 65534, 1
+const server, otherUser = 65534, 1
 
 func must(t *testing.T, errs ...error) {
 	t.Helper()
@@ -31,7 +31,7 @@ func build(t *testing.T, entries ...string) (top string) {
 	modes := map[string]fs.FileMode{"": 0o755, "open": 0o777, "sticky": 0o777 | fs.ModeSticky}
 	for _, entry := range entries {
 		f := append(strings.Fields(entry), "")
-		uid, path := map[string]int{"server": server, "stranger": stranger}[f[0]], filepath.Join(top, f[1])
+		uid, path := map[string]int{"server": server, "stranger": otherUser}[f[0]], filepath.Join(top, f[1])
 		switch {
 		case f[2] == ">":
 			must(t, os.Symlink(filepath.Join(top, f[3]), path))

@@ -26,9 +26,9 @@ func TestADirectoryThatTheServerReachesByItsGroup(t *testing.T) {
 		"only a backup, and no unit":    {"root data/, stranger data/backup/", 0o770, 0, refused},
 		"the unit outranks the files":   {"root data/, stranger data/ibdata1", 0o770, server, server},
 		"the user's, with another file": {"server data/, stranger data/ibdata1", 0o770, 0, server},
-		"the group only reads":          {"stranger data/", 0o750, server, stranger},
-		"sticky":                        {"stranger data/", 0o770 | fs.ModeSticky, server, stranger},
-		"the unit's user is no member":  {"root data/", 0o770, stranger, refused},
+		"the group only reads":          {"stranger data/", 0o750, server, otherUser},
+		"sticky":                        {"stranger data/", 0o770 | fs.ModeSticky, server, otherUser},
+		"the unit's user is no member":  {"root data/", 0o770, otherUser, refused},
 	} {
 		t.Run(name, func(t *testing.T) {
 			data := build(t, strings.Split(row.entries, ", ")...) + "/data"

@@ -41,7 +41,7 @@ func (e Decide) apply(m *Machine, now time.Duration) {
 	m.recordBreach(now)
 	m.endRejoinIfDone()
 	m.considerFailover(now)
-	m.steps.resetBackoffOnNewGoal(m.ledger.Data.Writer, m.ShouldAcknowledge())
+	m.steps.resetBackoffOnNewGoal(m.ledger.Data.Primary, m.ShouldAcknowledge())
 	m.shortenFollowBackoff(now)
 	m.considerRebuild(now)
 	step, why := m.chooseStep(now, own)
@@ -93,12 +93,12 @@ func (m *Machine) chooseStep(now time.Duration, own proof.Facts) (Step, string) 
 	g, s, promoted, backingOff := m.ledger, m.server, m.isPromotedForLease(), m.steps.isBackingOff(now)
 	writable := s.Up && s.Writable
 	takesWrites := promoted && s.Writable
-	mayDrop := takesWrites && m.steps.last != DropStandby && (g.Data.Partner != "" || m.isSeekingStandby())
+	mayDrop := takesWrites && m.steps.last != DropStandby && (g.Data.Standby != "" || m.isSeekingStandby())
 	distrustMustWait := backingOff && m.steps.last == Distrust
 	switch {
-	case g.Data.Writer == "" && g.CutOff:
+	case g.Data.Primary == "" && g.CutOff:
 		return noStep, "solevip won't promote or demote this server until the cluster has a quorum"
-	case g.Data.Writer == "":
+	case g.Data.Primary == "":
 		return noStep, "no primary has been chosen yet; on the node that has the data, run solevip db init " + m.Group
 	case g.Data.IsDetached() && (m.StaysDetached() || !writable):
 		return m.chooseWhileDetached()
@@ -109,7 +109,7 @@ func (m *Machine) chooseStep(now time.Duration, own proof.Facts) (Step, string) 
 	case writable && own.Lacks != "":
 		return MakeReadOnly, own.Lacks
 	case writable && m.standby.mayLackWrites && g.Failsafe:
-		return MakeReadOnly, g.Data.Partner + " may be missing writes, and can't be removed as the synchronous standby without a quorum"
+		return MakeReadOnly, g.Data.Standby + " may be missing writes, and can't be removed as the synchronous standby without a quorum"
 	case m.mustReportGap() && (promoted || !g.isPrimary()) && !distrustMustWait:
 		return Distrust, m.trust.missedWrites
 	case s.stop.Ordered && !writable: // a primary that is handing over still needs its standby managed
@@ -121,7 +121,7 @@ func (m *Machine) chooseStep(now time.Duration, own proof.Facts) (Step, string) 
 	case s.LockedOut:
 		return noStep, "the server is left as it is until solevip can log in"
 	case m.failover.why != "" && !takesWrites:
-		return noStep, "failing over to " + g.Data.Partner + ", because " + m.failover.why
+		return noStep, "failing over to " + g.Data.Standby + ", because " + m.failover.why
 	case m.rebuildMayBegin():
 		return Rebuild, "rebuilding, because " + string(m.whyNeedsRebuild())
 	case backingOff && !mayDrop: // no other failure delays a drop
@@ -160,9 +160,9 @@ func (m *Machine) chooseWhileDetached() (Step, string) {
 // chooseMinorStep returns the step that runs when no other is due.
 func (m *Machine) chooseMinorStep(now time.Duration, own proof.Facts) (Step, string) {
 	g, s := m.ledger, m.server
-	fixable := dbstate.FirstProblem(s.State, func(p dbstate.Problem) bool { return p.Mendable })
+	fixable := dbstate.FirstProblem(s.State, func(p dbstate.Problem) bool { return p.Fixable })
 	upgrade := dbstate.FirstProblem(s.State, func(p dbstate.Problem) bool { return p.Code == problem.PackageWaits })
-	unmanaged := s.stop.Ordered || g.Data.Writer == "" || g.Data.IsDetached()
+	unmanaged := s.stop.Ordered || g.Data.Primary == "" || g.Data.IsDetached()
 	switch {
 	case upgrade != "" && now >= m.steps.nextMinorAt: // in any role, because that server serves nobody
 		return Fix, upgrade

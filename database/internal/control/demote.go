@@ -95,7 +95,7 @@ type Handover struct {
 
 // PlanSwitchover refuses a switchover that can't succeed, unless it is forced.
 func (m *Machine) PlanSwitchover(forced, needsStandby bool) (Handover, error) {
-	standby, hasStandby := m.ledger.findMember(m.ledger.Data.Partner)
+	standby, hasStandby := m.ledger.findMember(m.ledger.Data.Standby)
 	switch {
 	case !m.isActivePrimary():
 		return Handover{}, nil
@@ -118,7 +118,7 @@ func (m *Machine) WhyPointless(now time.Duration, h Handover) error {
 		return ErrNotServing
 	case !standby.Alive:
 		return fmt.Errorf("%s is not responding", standby.Node)
-	case m.ledger.Data.Partner != standby.Node:
+	case m.ledger.Data.Standby != standby.Node:
 		why := m.ledger.whyNotStandby(m.collectFacts(now), standby)
 		return errors.New(strings.TrimSuffix(standby.Node+" is no longer the synchronous standby: "+why, ": "))
 	case s.stop.Ordered && m.ledger.standbyIsLagging():

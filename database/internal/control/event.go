@@ -16,7 +16,7 @@ type Event interface {
 // Events from the daemon. Only Tick uses the time.
 type (
 	// Recorded brings the group's state in the ledger.
-	Recorded struct{ Standing dbstate.Standing }
+	Recorded struct{ GroupState dbstate.GroupState }
 	// Serving says that the server is the primary of an epoch without a promotion; 0 is none.
 	Serving struct{ Epoch uint64 }
 	// Recalled brings [Machine.Missed] of an earlier process.

@@ -15,7 +15,7 @@ import (
 // Served is what the other nodes must know of this server. Obstacle is why this node could not take
 // the group from a silent primary, or "".
 func (m *Machine) Served(now time.Duration, obstacle string, rebuilding bool) arbiter.Served {
-	out := arbiter.Served{Life: m.server.Life, Copy: m.server.copyID, Committed: m.heartbeat.committed}
+	out := arbiter.Served{RunID: m.server.RunID, Copy: m.server.copyID, Committed: m.heartbeat.committed}
 	if m.server.checkedAt == 0 {
 		return out
 	}
@@ -42,9 +42,9 @@ func (m *Machine) notifyIfFactsChanged(now time.Duration) {
 func (m *Machine) collectFacts(now time.Duration) proof.Facts {
 	s, missed := m.server, m.trust.missedWrites
 	f := proof.Facts{
-		Serial: s.ledgerSerial, Up: s.Up, Open: s.Writable, Gap: missed != "", Lacks: m.Rejection(),
+		Serial: s.ledgerSerial, Up: s.Up, Writable: s.Writable, Gap: missed != "", Lacks: m.Rejection(),
 		FullDisk: arbiter.Brief(s.FullDisk), Stopped: s.stop.Ordered, Start: s.stop.Undo,
-		Extra: m.Errant() != nil, OnlyCopy: m.mayBeOnlyCopy(), NotSetUp: m.steps.notSetUp, KnowsNominees: true,
+		Errant: m.Errant() != nil, OnlyCopy: m.mayBeOnlyCopy(), NotSetUp: m.steps.notSetUp, KnowsNominees: true,
 		Restored: m.wasRestored(), Recovering: s.Recovery != "", AtTarget: s.Recovery == dbstate.Recovered,
 		Refusals: m.switchovers.refusals, Refused: m.switchovers.lastRefusal, Backup: arbiter.Brief(s.Backup),
 		LockedOut: s.LockedOut || s.Writable && m.heartbeat.lastOutcome.Cause == LoginRefused,
@@ -76,27 +76,27 @@ func (m *Machine) collectFacts(now time.Duration) proof.Facts {
 func (m *Machine) addPrimaryFacts(now time.Duration, f proof.Facts) proof.Facts {
 	h := &m.heartbeat
 	f.Data, f.Applied, f.Position = h.committed.Data, h.committed.Number, h.position
-	f.Waits, f.Beating = m.server.Waits, h.isFresh(now) && h.committed.Epoch == m.ledger.Data.Epoch
+	f.Waits, f.HasHeartbeat = m.server.Waits, h.isFresh(now) && h.committed.Epoch == m.ledger.Data.Epoch
 	f.Unanswered = h.unacknowledged || m.hasHeldRepliesTooLong(now)
 	timedOut := h.failsLocally() && m.stall.cause == stalledByLock
-	if h.lastOutcome.Err != nil && !f.Beating && !timedOut {
+	if h.lastOutcome.Err != nil && !f.HasHeartbeat && !timedOut {
 		f.Unsure = cmp.Or(f.Unsure, arbiter.Brief("the heartbeat write failed: "+h.lastOutcome.Err.Error()))
 	}
 	f.Tables, f.Spare, f.Nominee = m.server.Tables, m.replacement.spare, m.Nominee()
 	f.NoRoomToSend = slices.ContainsFunc(m.server.Problems, func(p dbstate.Problem) bool { return p.Code == problem.CannotCopy })
-	lost := func(p dbstate.Problem) bool { return p.Code == problem.SlotNotCopied && !p.Mendable }
+	lost := func(p dbstate.Problem) bool { return p.Code == problem.SlotNotCopied && !p.Fixable }
 	f.LeavesBehind = arbiter.Brief(dbstate.FirstProblem(m.server.State, lost))
 	code, text := m.describeStall(now)
 	f.HindranceCode, f.Hindrance = code, arbiter.Brief(text)
 	// In failsafe mode replies can stay held for long. Commits then end only as clients give up.
 	stuck := m.ledger.Failsafe && m.replies.Held
 	clientsCommit := m.stall.hasRecentCommit(now) && m.stall.lastCommitAt > h.committedAt
-	f.Committing = !f.Beating && m.server.Writable && !stuck && clientsCommit
-	f.Answered, f.Stranger = m.identifyAcknowledgingReplica()
-	if f.Stranger == "" && m.standbyIsReceivingBacklog(now) {
+	f.Committing = !f.HasHeartbeat && m.server.Writable && !stuck && clientsCommit
+	f.Answered, f.ForeignReplica = m.identifyAcknowledgingReplica()
+	if f.ForeignReplica == "" && m.standbyIsReceivingBacklog(now) {
 		f.Answered, f.Unanswered, f.Sending = true, false, true
 	}
-	if f.Sending && !f.Beating && code == "" {
+	if f.Sending && !f.HasHeartbeat && code == "" {
 		f.HindranceCode, f.Hindrance = problem.WritesHeldUp, hold.Narrowed.String()
 	}
 	return f
@@ -105,7 +105,7 @@ func (m *Machine) addPrimaryFacts(now time.Duration, f proof.Facts) proof.Facts 
 // identifyAcknowledgingReplica reports whether the standby acknowledges, and names another replica
 // that does.
 func (m *Machine) identifyAcknowledgingReplica() (standbyDoes bool, foreign string) {
-	standby, hasStandby := m.ledger.findMember(m.ledger.Data.Partner)
+	standby, hasStandby := m.ledger.findMember(m.ledger.Data.Standby)
 	if !hasStandby {
 		return false, ""
 	}
@@ -132,9 +132,9 @@ func (m *Machine) addReplicaFacts(now time.Duration, f proof.Facts) proof.Facts 
 		f.Unsure = cmp.Or(f.Unsure, arbiter.Brief("the heartbeat row can't be read: "+r.Err.Error()))
 	}
 	f.ReplayBlocked, f.SmallBacklog = m.whyReplayIsBlocked(now, f), s.Replay.SmallBacklog
-	if g := m.ledger; g.Data.Partner == g.Self {
+	if g := m.ledger; g.Data.Standby == g.Self {
 		f.Check = 1 + uint64(m.server.checkedAt/(CheckEvery/2)) // rounded, as checks come in bursts
-		if primary := g.serverOf(g.Data.Writer); !primary.Fresh || !primary.Open {
+		if primary := g.serverOf(g.Data.Primary); !primary.Fresh || !primary.Writable {
 			responded := m.server.checkedAt
 			if f.Unsure != "" { // the check may have ended by a timeout
 				responded = m.server.checkBeganAt

@@ -162,7 +162,7 @@ func (m *Machine) giveStandbyItsTurn(now time.Duration) {
 // no replica acknowledged, and then couldn't follow the standby. As a replica it discards them.
 func (m *Machine) chooseWhileDown(now time.Duration) (Step, string) {
 	g, promoted := m.ledger, m.isPromotedForLease()
-	standby := g.serverOf(g.Data.Partner)
+	standby := g.serverOf(g.Data.Standby)
 	startHasFailed := m.steps.last == Start && m.steps.failures > 0
 	standbyReportsDown := g.standbyMayTakeOver() && !standby.Up && standby.Reports
 	switch {
@@ -171,7 +171,7 @@ func (m *Machine) chooseWhileDown(now time.Duration) (Step, string) {
 	case m.server.Process == dbstate.ProcessRuns && !startHasFailed:
 		return noStep, "waiting for the server, which is running but not responding"
 	case promoted && standbyReportsDown && now-m.server.downSince < lateReportGrace:
-		return noStep, "the server will be restarted unless " + g.Data.Partner + " becomes ready to take over"
+		return noStep, "the server will be restarted unless " + g.Data.Standby + " becomes ready to take over"
 	}
 	return Start, "the database server is down, so solevip starts it"
 }
@@ -186,14 +186,14 @@ func (m *Machine) hasRecovered() bool {
 // Fault says why this node should not have the group, or "". A [Tick] must precede it.
 func (m *Machine) Fault(now time.Duration) string {
 	g, s, promoted := m.ledger, m.server, m.role.epoch != 0
-	primary, _ := g.findMember(g.Data.Writer)
+	primary, _ := g.findMember(g.Data.Primary)
 	// Only a claim starts this server, and only a start shows whether the right data were put back.
 	mustStart := s.Recovery == "" && !s.Up && !promoted && g.hasStandby() && now-s.downSince >= m.Tolerance()
 	// A stop counts before the ledger is read, because its first record may start a claim.
 	stoppedWithoutLedger := g.CutOff && s.stop.Ordered && !promoted
 	anotherNodeServes := primary.Node != g.Self && primary.Alive && g.Holds
 	switch {
-	case s.checkedAt == 0 || g.Data.IsDetached() || g.Data.Writer == "" && !stoppedWithoutLedger:
+	case s.checkedAt == 0 || g.Data.IsDetached() || g.Data.Primary == "" && !stoppedWithoutLedger:
 		return ""
 	case m.Rejection() != "" && !mustStart:
 		return m.Rejection()
@@ -221,9 +221,9 @@ func (m *Machine) Fault(now time.Duration) string {
 // faultWhileStopped lets a server that an operator stops finish its shutdown. While the standby
 // lags, it also waits whether a start follows.
 func (m *Machine) faultWhileStopped(now time.Duration) string {
-	standby, hasStandby := m.ledger.findMember(m.ledger.Data.Partner)
+	standby, hasStandby := m.ledger.findMember(m.ledger.Data.Standby)
 	mayRestart := m.ledger.standbyIsLagging() && (m.server.Up || now-m.server.downSince < m.Tolerance())
-	switch hasSuccessor := hasStandby && standby.Alive && standby.Life == m.ledger.Data.Life; {
+	switch hasSuccessor := hasStandby && standby.Alive && standby.RunID == m.ledger.Data.RunID; {
 	case m.role.epoch == 0 || hasSuccessor && m.server.stop.Done && !mayRestart:
 		return "the database server was stopped"
 	case m.server.stop.Done && m.anyMemberWasRestored():
@@ -244,14 +244,14 @@ func (m *Machine) WouldFailOver(now time.Duration) bool {
 // standbyMayTakeOver reports whether the ledger would let the standby take the group, and the
 // standby would ask for it.
 func (g ledgerView) standbyMayTakeOver() bool {
-	m, hasStandby := g.findMember(g.Data.Partner)
-	return hasStandby && m.Alive && m.Life == g.Data.Life && m.Unfit == "" && g.serverOf(m.Node).Trusted
+	m, hasStandby := g.findMember(g.Data.Standby)
+	return hasStandby && m.Alive && m.RunID == g.Data.RunID && m.Ineligible == "" && g.serverOf(m.Node).Trusted
 }
 
 // standbyCanServeAfterReplay reports whether the standby could take writes once it has replayed its
 // backlog, however long that takes. A daemon that has just started reports no facts.
 func (g ledgerView) standbyCanServeAfterReplay() bool {
-	p := g.serverOf(g.Data.Partner)
+	p := g.serverOf(g.Data.Standby)
 	healthy := p.Up && p.Breaks == "" && p.FullDisk == "" && !p.Stopped
 	return g.standbyMayTakeOver() && (!p.Reports || healthy)
 }
@@ -259,14 +259,14 @@ func (g ledgerView) standbyCanServeAfterReplay() bool {
 // standbyCanServeSoon reports whether the standby could take writes soon after a failover begins.
 // Its replay may be blocked, because a promotion ends that.
 func (g ledgerView) standbyCanServeSoon() bool {
-	catchesUp := g.serverOf(g.Data.Partner).CatchesUp(g.Heartbeat.Number)
+	catchesUp := g.serverOf(g.Data.Standby).CatchesUp(g.Heartbeat.Number)
 	return g.standbyCanServeAtOnce() || g.standbyCanServeAfterReplay() && catchesUp
 }
 
 // standbyCanServeAtOnce reports whether the standby keeps up with the primary, and so could take
 // writes within moments.
 func (g ledgerView) standbyCanServeAtOnce() bool {
-	p := g.serverOf(g.Data.Partner)
+	p := g.serverOf(g.Data.Standby)
 	keepsUp := p.Applying && !p.Lagging && g.Heartbeat.Number <= p.Applied+proof.MaxLag
 	return g.standbyCanServeAfterReplay() && (!p.Reports || keepsUp)
 }

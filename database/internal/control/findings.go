@@ -88,7 +88,7 @@ func (e NoteRead) apply(m *Machine, _ time.Duration) {
 // updateFindings takes a check, and returns the problems that follow from the findings.
 func (m *Machine) updateFindings(s dbstate.State) []dbstate.Problem {
 	g, r, n := m.ledger, &m.replica, &m.trust.findingsFile
-	if g.Data.Writer != "" && n.breachSerial != 0 {
+	if g.Data.Primary != "" && n.breachSerial != 0 {
 		isSameStandby := g.hasStandby() && g.Data.Serial == n.breachSerial
 		m.standby.mayLackWrites, n.breachSerial = m.standby.mayLackWrites || isSameStandby, 0
 	}

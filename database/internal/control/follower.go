@@ -49,8 +49,8 @@ func (m *Machine) Followers() []string {
 	case g.isPrimary():
 		return g.healthyReplicas()
 	}
-	nodes := slices.DeleteFunc(g.healthyReplicas(), func(node string) bool { return node == g.Data.Writer })
-	if previous, _ := g.findMember(g.Data.Writer); g.HandedOver && !g.cannotFollow(previous) {
+	nodes := slices.DeleteFunc(g.healthyReplicas(), func(node string) bool { return node == g.Data.Primary })
+	if previous, _ := g.findMember(g.Data.Primary); g.HandedOver && !g.cannotFollow(previous) {
 		nodes = append(nodes, previous.Node) // PostgreSQL is down now, because a demotion stops it
 	}
 	return nodes
@@ -61,7 +61,7 @@ func (m *Machine) Followers() []string {
 func (g ledgerView) healthyReplicas() (nodes []string) {
 	for _, member := range g.Members {
 		s := g.serverOf(member.Node)
-		runs := s.Up || member.Life != "" || !s.Reports // the last is a daemon that has just started
+		runs := s.Up || member.RunID != "" || !s.Reports // the last is a daemon that has just started
 		healthy := s.Breaks == "" && s.FullDisk == "" && !s.LockedOut && !s.RefusesEverybody()
 		if member.Node != g.Self && runs && healthy && !g.cannotFollow(member) {
 			nodes = append(nodes, member.Node)
@@ -99,7 +99,7 @@ func (m *Machine) FollowerWait() FollowerWait { return m.followerWait }
 // that have become healthy.
 func (m *Machine) updateFollowerWait(now time.Duration) {
 	g, w := m.ledger, &m.followerWait
-	waits := g.Data.Partner == "" && m.server.Waits
+	waits := g.Data.Standby == "" && m.server.Waits
 	setByEarlierProcess := w.Began == 0 && waits && !m.replacement.oldProposalsAreStale
 	if setByEarlierProcess && !m.Never {
 		w.Began = now
@@ -107,12 +107,12 @@ func (m *Machine) updateFollowerWait(now time.Duration) {
 	if !waits && now-w.Began >= m.AloneAfter {
 		*w = FollowerWait{}
 	}
-	if g.Data.Partner != "" {
+	if g.Data.Standby != "" {
 		w.First = ""
 	}
 	if w.Began != 0 { // copies of the machine share the old slice
 		all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(w.Followers, g.healthyReplicas()))))
-		w.Followers = slices.DeleteFunc(all, func(node string) bool { return node == g.Data.Partner })
+		w.Followers = slices.DeleteFunc(all, func(node string) bool { return node == g.Data.Standby })
 	}
 }
 
@@ -124,7 +124,7 @@ func (m *Machine) remainingFollowerWait(now time.Duration) time.Duration {
 		return !g.cannotFollow(member)
 	})
 	// Such a primary gets no standby, whoever follows it.
-	broken := slices.ContainsFunc(m.server.Problems, func(p dbstate.Problem) bool { return p.Breaks && !p.Mendable })
+	broken := slices.ContainsFunc(m.server.Problems, func(p dbstate.Problem) bool { return p.Breaks && !p.Fixable })
 	waitIsPointless := m.server.Writable && (broken || !m.server.Waits)
 	if !remains || g.Sealed || waitIsPointless {
 		return 0
@@ -155,7 +155,7 @@ func (m *Machine) WaitsForStandby(now time.Duration) time.Duration {
 // their time is up, until commits stop waiting.
 func (m *Machine) isSeekingStandby() bool {
 	waitsForFollower := m.followerWait.Began != 0 && m.server.Waits
-	return m.ledger.Data.Partner == "" && (m.replacement.beganAt != 0 || waitsForFollower)
+	return m.ledger.Data.Standby == "" && (m.replacement.beganAt != 0 || waitsForFollower)
 }
 
 // mayStopWaitingWithoutQuorum reports whether the ledger can't have named a standby since the
@@ -168,7 +168,7 @@ func (m *Machine) mayStopWaitingWithoutQuorum() bool {
 // for this replica.
 func (m *Machine) shortenFollowBackoff(now time.Duration) {
 	g, s := m.ledger, &m.steps
-	awaited := g.Data.Partner == "" && g.serverOf(g.Data.Writer).Waits && !m.Never && m.ShouldAcknowledge()
+	awaited := g.Data.Standby == "" && g.serverOf(g.Data.Primary).Waits && !m.Never && m.ShouldAcknowledge()
 	followHasFailed := s.last == Follow && s.failures != 0
 	retryIsPointless := m.Errant() != nil || m.whyNeedsRebuild() != ""
 	switch left := s.endedAt + followRetryPause - now; {

@@ -68,7 +68,7 @@ func (m *Machine) Heartbeat() (number uint64, running bool) {
 
 // SameServer reports whether a server committed the newest heartbeat, and has run since.
 func (m *Machine) SameServer(s dbstate.State) bool {
-	return m.heartbeat.runID != "" && m.heartbeat.runID == s.Life
+	return m.heartbeat.runID != "" && m.heartbeat.runID == s.RunID
 }
 
 func (e HeartbeatDue) apply(m *Machine, now time.Duration) {
@@ -79,12 +79,12 @@ func (e HeartbeatDue) apply(m *Machine, now time.Duration) {
 	// While nobody acknowledges, a heartbeat is only one more commit that waits. But it shows whether
 	// the log is still off. And while the standby may be dropped, it shows whose fault the silence is.
 	wouldWait := (s.Waits || m.Never) && len(s.Answering) == 0
-	showsFault := m.ledger.Data.Partner != "" && (!m.Never || h.failsLocally() || s.FullDisk != "")
+	showsFault := m.ledger.Data.Standby != "" && (!m.Never || h.failsLocally() || s.FullDisk != "")
 	needed := h.logOffUntil == untilRetested || showsFault
 	switch {
 	case !m.isActivePrimary() || !s.Writable || e.Stopped || m.Rejection() != "":
 	case !wouldWait || needed:
-		h.beganAt, h.running.epoch, h.running.runID = now, m.ledger.Epoch, s.Life
+		h.beganAt, h.running.epoch, h.running.runID = now, m.ledger.Epoch, s.RunID
 		h.running.proof = m.upkeep.Acks.BeginHeartbeat(now)
 		h.logOffUntil = min(h.logOffUntil, now+SlowHeartbeat) // one that is not logged ends at once
 		m.emit(CommitHeartbeat{})
@@ -146,7 +146,7 @@ func (m *Machine) updateHeartbeatState(now time.Duration, s dbstate.State) {
 	case !s.Waits:
 		h.unacknowledged = false
 	case h.runningFor(now) <= SlowHeartbeat && !h.failsLocally():
-	case on == dbstate.OnPartner:
+	case on == dbstate.OnStandby:
 		h.unacknowledged = true
 	case on == dbstate.OnStorage || now-m.stall.lastCommitAt <= SlowHeartbeat:
 		h.unacknowledged = false

@@ -25,8 +25,8 @@ func (g ledgerView) measureReplication(s dbstate.State, r Reading) proof.Replica
 		out.Position = out.Since(g.oldestReplayedFile(out.At.File))
 		return out
 	}
-	primary := g.serverOf(g.Data.Writer)
-	if m, _ := g.findMember(primary.Node); !primary.Fresh || !primary.Open || s.Source != m.Address {
+	primary := g.serverOf(g.Data.Primary)
+	if m, _ := g.findMember(primary.Node); !primary.Fresh || !primary.Writable || s.Source != m.Address {
 		return out
 	}
 	switch {
@@ -58,7 +58,7 @@ func (g ledgerView) oldestReplayedFile(newest uint64) uint64 {
 // estimateLag returns how far a replica is behind. It takes the heartbeats' figure if that is
 // larger than the server's own, because a server whose replay is stuck may report no lag at all.
 func (g ledgerView) estimateLag(s dbstate.State, r Reading) time.Duration {
-	primary := g.serverOf(g.Data.Writer)
+	primary := g.serverOf(g.Data.Primary)
 	canCompare := s.Connected && r.Err == nil && primary.Fresh && primary.Data == r.Applied.Data
 	if !canCompare || primary.Applied <= r.Applied.Number+1 {
 		return s.Lag

@@ -15,7 +15,7 @@ import (
 func TestUnknownLagIsNotZero(t *testing.T) {
 	address := netip.MustParseAddrPort("10.0.0.1:5432")
 	primary := proof.Facts{
-		Up: true, Open: true, Data: "d", Applied: 50,
+		Up: true, Writable: true, Data: "d", Applied: 50,
 		Replication: &proof.Replication{Position: lag.Position{At: lag.Offset{Byte: 900}}},
 	}
 	for name, row := range map[string]struct {
@@ -30,7 +30,7 @@ func TestUnknownLagIsNotZero(t *testing.T) {
 		"another source":                {func(_ *dbstate.Member, s *dbstate.State, _ *Reading) { s.Source = netip.AddrPort{} }, "[null,null]"},
 		"just disconnected":             {func(_ *dbstate.Member, s *dbstate.State, _ *Reading) { s.Connected = false }, "[null,null]"},
 		"the primary is an older release": {func(m *dbstate.Member, _ *dbstate.State, _ *Reading) {
-			m.Report.Facts = proof.Facts{Up: true, Open: true}.String()
+			m.Report.Facts = proof.Facts{Up: true, Writable: true}.String()
 		}, "[0,null]"},
 		"disconnected for a while": {func(_ *dbstate.Member, s *dbstate.State, r *Reading) {
 			s.Connected, s.Lag, s.Log.At.Byte, r.Applied.Number = false, -1, 100, 20
@@ -42,7 +42,7 @@ func TestUnknownLagIsNotZero(t *testing.T) {
 		}
 		r := Reading{Applied: dbstate.Heartbeat{Data: "d", Number: 50}}
 		row.change(&m, &s, &r)
-		is := ledgerView{Self: "b", Data: arbiter.Data{Writer: "a"}, Members: []dbstate.Member{m}}.measureReplication(s,
+		is := ledgerView{Self: "b", Data: arbiter.Data{Primary: "a"}, Members: []dbstate.Member{m}}.measureReplication(s,
 			r)
 		if got, _ := json.Marshal([]any{is.LagMS, is.LagBytes}); string(got) != row.want {
 			t.Errorf("%s: %s, want %s", name, got, row.want)

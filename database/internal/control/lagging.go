@@ -35,7 +35,7 @@ func (m *Machine) hasBacklog() bool {
 // updateBacklog records since when replay is stuck, and since when the primary is down. It must
 // precede [Machine.recordProgress]. A missed check is no sign of progress.
 func (m *Machine) updateBacklog(now time.Duration) {
-	if s, primary := m.server, m.ledger.serverOf(m.ledger.Data.Writer); s.Up {
+	if s, primary := m.server, m.ledger.serverOf(m.ledger.Data.Primary); s.Up {
 		trackDuration(&m.replica.stuckSince, now, m.hasBacklog() && s.Position == s.lastUp.Position)
 		trackDuration(&m.replica.primaryDownSince, now, !s.Connected && primary.Reports && !primary.Up)
 	}
@@ -66,12 +66,12 @@ func (m *Machine) isLagging() bool {
 	return behind(LagLimit) || r.stuckSince != 0 && s.checkedAt-r.stuckSince >= LagLimit-CheckEvery
 }
 
-func (g ledgerView) standbyIsLagging() bool { return g.serverOf(g.Data.Partner).Lagging }
+func (g ledgerView) standbyIsLagging() bool { return g.serverOf(g.Data.Standby).Lagging }
 
 // standbyIsReplaying reports whether the standby is working through a backlog. Unlike
 // [ledgerView.standbyIsLagging], it doesn't need the standby's daemon to have watched that for long.
 func (g ledgerView) standbyIsReplaying() bool {
-	s := g.serverOf(g.Data.Partner)
+	s := g.serverOf(g.Data.Standby)
 	return s.Lagging || s.Received > s.Applied && s.ReplayBlocked == ""
 }
 
@@ -85,11 +85,11 @@ type deferralState struct {
 
 func (m *Machine) considerDeferral(now time.Duration) {
 	g, d := m.ledger, &m.deferral
-	primary, _ := g.findMember(g.Data.Writer)
+	primary, _ := g.findMember(g.Data.Primary)
 	switch {
 	case !g.isStandby():
 		*d = deferralState{}
-	case !m.isLagging() || !primary.Alive || primary.Unfit != "":
+	case !m.isLagging() || !primary.Alive || primary.Ineligible != "":
 		*d = deferralState{notBefore: d.notBefore}
 	case !d.active: // a daemon that has just started reports no facts, and knows of no fault yet
 		d.active = m.In(Replay) && now >= d.notBefore && g.serverOf(primary.Node).Reports

@@ -46,7 +46,7 @@ type refusalState struct {
 
 func (r *refusalState) recordLogins(now time.Duration, l dbstate.Logins, g ledgerView) {
 	trackDuration(&r.since, now, l.Result >= dbstate.RefusesForGood)
-	if r.since != 0 && g.serverOf(g.Data.Partner).RefusesEverybody() {
+	if r.since != 0 && g.serverOf(g.Data.Standby).RefusesEverybody() {
 		r.standbyRefusedAt = now
 	}
 	r.noLoginSinceRestart = r.noLoginSinceRestart && l.Result != dbstate.LoginWorks
@@ -74,7 +74,7 @@ func (m *Machine) mayActOnRefusal(now, limit time.Duration) bool {
 // mustHandOver reports whether this primary refuses every login, and its standby would do better.
 // The pause between two offers doubles after each turn that the standby did not use.
 func (m *Machine) mustHandOver(now time.Duration) bool {
-	g, standby := m.ledger, m.ledger.serverOf(m.ledger.Data.Partner)
+	g, standby := m.ledger, m.ledger.serverOf(m.ledger.Data.Standby)
 	justOffered := isRecent(m.refusal.offeredAt, now, RefusalLimit<<min(m.failover.unusedTurns, 10))
 	awaitsRetest := isRecent(m.refusal.standbyRefusedAt, now, retestTime)
 	paused := justOffered || awaitsRetest
@@ -104,7 +104,7 @@ func (m *Machine) mustRestart(now time.Duration) bool {
 // RestartMustWait reports whether this standby may be needed for a failover. Its kept connections can
 // still promote it.
 func (m *Machine) RestartMustWait() bool {
-	primary := m.ledger.serverOf(m.ledger.Data.Writer)
+	primary := m.ledger.serverOf(m.ledger.Data.Primary)
 	goesFirst := m.ledger.isStandby() && primary.RefusesEverybody()
 	return m.server.Up && (m.MustTakeOver() || goesFirst)
 }

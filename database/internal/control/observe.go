@@ -33,7 +33,7 @@ type observation struct {
 // differsForDaemon reports whether the daemon must learn at once of a change since an earlier
 // check.
 func (o observation) differsForDaemon(was observation) bool {
-	serverChanged := o.Life != was.Life || o.Up != was.Up || o.Writable != was.Writable || o.stop != was.stop
+	serverChanged := o.RunID != was.RunID || o.Up != was.Up || o.Writable != was.Writable || o.stop != was.stop
 	return was.checkedAt == 0 || serverChanged
 }
 
@@ -44,11 +44,11 @@ func (CheckBegan) apply(m *Machine, now time.Duration) {
 
 // IsReplica reports whether the check must also read the heartbeats of a server in this state.
 func (o Observe) IsReplica(s dbstate.State) bool {
-	return s.Up && !s.Writable && o.ledger.Data.Writer != "" && !o.ledger.isPrimary() && !o.ledger.Data.IsDetached()
+	return s.Up && !s.Writable && o.ledger.Data.Primary != "" && !o.ledger.isPrimary() && !o.ledger.Data.IsDetached()
 }
 
 // Primary returns the primary's report from before the check.
-func (o Observe) Primary() proof.Side { return o.ledger.serverOf(o.ledger.Data.Writer) }
+func (o Observe) Primary() proof.Side { return o.ledger.serverOf(o.ledger.Data.Primary) }
 
 func (e Observed) apply(m *Machine, now time.Duration) {
 	if e.checkNumber > m.server.checkNumber { // a slow check may be overtaken
@@ -92,7 +92,7 @@ func (m *Machine) recordCheck(now time.Duration, e Observed) {
 	}
 	trackDuration(&o.downSince, now, !s.Up)
 	if m.onlyMissesChecks(now) { // safe, because a promotion reads the run ID again
-		o.Life = o.lastUp.Life
+		o.RunID = o.lastUp.RunID
 	}
 	m.recordBreach(now)
 	m.considerFailover(now)

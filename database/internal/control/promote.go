@@ -84,7 +84,7 @@ func (m *Machine) Adopts() bool {
 // nothing, unless the server was shut down cleanly after it.
 func (m *Machine) WhyIncomplete(row dbstate.Heartbeat, id string) string {
 	g := m.ledger
-	standby := g.serverOf(g.Data.Partner)
+	standby := g.serverOf(g.Data.Standby)
 	reportIsCurrent := standby.Serial == g.Data.Serial && standby.Data == g.Heartbeat.Data
 	if reportIsCurrent && standby.Applied > g.Heartbeat.Number {
 		g.Heartbeat.Number, g.Heartbeat.Last = standby.Applied, false
@@ -123,19 +123,19 @@ func (m *Machine) PromotionNeedsDiskTest() (bool, error) {
 	if g.hasIntactStandby() && m.server.FullDisk != "" {
 		return false, fmt.Errorf("the disk of %s is full", m.server.FullDisk)
 	}
-	primary, _ := g.findMember(g.Data.Writer)
+	primary, _ := g.findMember(g.Data.Primary)
 	return g.hasIntactStandby() || primary.Node != g.Self && primary.Alive, nil
 }
 
 // MayRestoreStandby reports whether the standby that the record of a promotion has just dropped is
 // named again if the promotion fails.
-func (m *Machine) MayRestoreStandby(before dbstate.Standing) bool {
-	return ledgerView{Standing: before}.hasIntactStandby() && !m.standbyMayLackWrites()
+func (m *Machine) MayRestoreStandby(before dbstate.GroupState) bool {
+	return ledgerView{GroupState: before}.hasIntactStandby() && !m.standbyMayLackWrites()
 }
 
 // ExpectsSwap reports whether this standby can count on the primary that handed over to follow it.
 func (m *Machine) ExpectsSwap() bool {
-	return m.ledger.HandedOver && m.ledger.isStandby() && m.ledger.canFollowAtOnce(m.ledger.Data.Writer)
+	return m.ledger.HandedOver && m.ledger.isStandby() && m.ledger.canFollowAtOnce(m.ledger.Data.Primary)
 }
 
 // canFollowAtOnce reports whether a member is healthy enough to become the standby during a

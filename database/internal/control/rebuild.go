@@ -66,8 +66,8 @@ type lastFailover struct {
 func (f *lastFailover) updateFromLedger(g ledgerView) {
 	switch previous, known := g.findMember(g.Data.Former); {
 	case g.Data.Clean && known:
-		*f = lastFailover{g.Data.Writer, previous.Address, g.Data.Position}
-	case g.Data.Writer != f.primary:
+		*f = lastFailover{g.Data.Primary, previous.Address, g.Data.Position}
+	case g.Data.Primary != f.primary:
 		*f = lastFailover{}
 	}
 }
@@ -95,7 +95,7 @@ func (m *Machine) whyNeedsRebuild() rebuildCause {
 		return m.rebuild.runningCause
 	case s.Rebuild.RewindInterrupted || m.RewindLostItsSource():
 		return rewindInterrupted
-	case s.Up && !m.isReplicating() && r.primary == m.ledger.Data.Writer && r.copyID == s.Copy:
+	case s.Up && !m.isReplicating() && r.primary == m.ledger.Data.Primary && r.copyID == s.Copy:
 		return r.cause
 	}
 	return ""
@@ -120,7 +120,7 @@ func (m *Machine) isReplicating() bool {
 // MayRebuild reports whether this node's copy may be replaced from a primary without an operator. The
 // standby may have the only copy of acknowledged writes, and an untrusted copy may have anything.
 func (m *Machine) MayRebuild(primary, copyID string) bool {
-	return m.ledger.Data.Writer == primary && m.whyKeepData(copyID) == ""
+	return m.ledger.Data.Primary == primary && m.whyKeepData(copyID) == ""
 }
 
 func (m *Machine) whyKeepData(copyID string) string {
@@ -140,7 +140,7 @@ func (m *Machine) whyKeepData(copyID string) string {
 	case g.Maintenance:
 		return "a maintenance is on"
 	case m.WhyNoCopy() != nil:
-		return "no copy of " + g.Data.Writer + " could be trusted now"
+		return "no copy of " + g.Data.Primary + " could be trusted now"
 	}
 	return ""
 }
@@ -149,7 +149,7 @@ func (m *Machine) whyKeepData(copyID string) string {
 // claims. The first match wins, and the reasons that need an operator come first.
 func (m *Machine) whyNoRebuild() string {
 	g, s := m.ledger, m.server
-	primary := g.serverOf(g.Data.Writer)
+	primary := g.serverOf(g.Data.Primary)
 	member, _ := g.findMember(primary.Node)
 	primaryIsReachable := !g.CutOff && g.Holds && member.Alive && primary.Fresh
 	findingsAreUnread := s.Copy != "" && s.Copy != m.trust.findingsFile.copyID
@@ -181,7 +181,7 @@ func (g ledgerView) otherReplicas() (sides []proof.Side, earlier int) {
 		switch {
 		case member.Node == g.Self:
 			earlier = len(sides)
-		case member.Alive && member.Node != g.Data.Writer:
+		case member.Alive && member.Node != g.Data.Primary:
 			sides = append(sides, g.serverOf(member.Node))
 		}
 	}
@@ -224,7 +224,7 @@ func (m *Machine) rebuildMayBegin() bool {
 // beginRebuild records the cause of the rebuild that begins. It notifies only of the first attempt.
 func (m *Machine) beginRebuild() {
 	if m.rebuild.runningCause = m.whyNeedsRebuild(); m.rebuild.pause == 0 {
-		from := m.ledger.Data.Writer
+		from := m.ledger.Data.Primary
 		m.notifyOfRebuild(dbstate.RebuildStarted,
 			"is being rebuilt automatically from "+from+", because "+string(m.whyNeedsRebuild()))
 	}
@@ -285,7 +285,7 @@ func (m *Machine) addRebuildProblem(problems []dbstate.Problem) []dbstate.Proble
 func (m *Machine) MayRewind() (nodes []string) {
 	others, _ := m.ledger.otherReplicas()
 	for _, s := range others {
-		if s.Node != m.ledger.Data.Partner {
+		if s.Node != m.ledger.Data.Standby {
 			nodes = append(nodes, s.Node)
 		}
 	}

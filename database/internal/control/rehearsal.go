@@ -64,9 +64,9 @@ func (m *Machine) scheduleRehearsal(now time.Duration) {
 // primary or, on the primary, its standby.
 func (m *Machine) findCounterpart() proof.Side {
 	if g := m.ledger; g.isPrimary() {
-		return g.serverOf(g.Data.Partner)
+		return g.serverOf(g.Data.Standby)
 	}
-	return m.ledger.serverOf(m.ledger.Data.Writer)
+	return m.ledger.serverOf(m.ledger.Data.Primary)
 }
 
 func (e Rehearsed) apply(m *Machine, now time.Duration) {

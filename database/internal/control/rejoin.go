@@ -21,7 +21,7 @@ type rejoinState struct {
 func (m *Machine) beginRejoin(was ledgerView) {
 	s := m.server.lastUp
 	replicated := s.Applying && (s.Connected || was.Heartbeat.Number <= m.replica.Received+maxMissingHeartbeats)
-	if was.Data.Writer != "" && m.ledger.Data.Clean && (replicated || was.isPrimary() && m.rejoin.switchedOver) {
+	if was.Data.Primary != "" && m.ledger.Data.Clean && (replicated || was.isPrimary() && m.rejoin.switchedOver) {
 		m.rejoin.managedUntil = m.server.checkedAt + rejoinLimit
 	}
 }
@@ -30,7 +30,7 @@ func (m *Machine) beginRejoin(was ledgerView) {
 // stopped.
 func (m *Machine) endRejoinIfDone() {
 	g, s := m.ledger, m.server
-	hasRole := g.Data.Partner != "" && s.Connected && s.Source == m.Primary().Address && s.Acknowledges == g.isStandby()
+	hasRole := g.Data.Standby != "" && s.Connected && s.Source == m.Primary().Address && s.Acknowledges == g.isStandby()
 	if hasRole || g.isPrimary() || s.stop.Ordered {
 		m.rejoin.managedUntil = 0
 	}

@@ -76,17 +76,17 @@ func (m *Machine) gradeCandidate(now time.Duration, own proof.Facts, member dbst
 	p, r := m.ledger.combineReports(own, member.Node), m.replacement
 	// The nominee reconnects in order to acknowledge, and its failed proof has shut the others out.
 	nomineeFailed := r.nominee.node != "" && r.nominee.at == 0
-	if (nomineeFailed || member.Node == r.nominee.node) && m.ledger.Data.Partner == "" {
-		p.Partner.Receiving = true
+	if (nomineeFailed || member.Node == r.nominee.node) && m.ledger.Data.Standby == "" {
+		p.Standby.Receiving = true
 		// A report is briefly stale when two renewals overlap. That must not end the turn.
-		p.Partner.Fresh = p.Partner.Fresh || !nomineeFailed && now-r.nominee.at < CheckEvery
+		p.Standby.Fresh = p.Standby.Fresh || !nomineeFailed && now-r.nominee.at < CheckEvery
 	}
 	switch {
-	case member.Async || !member.Alive || member.Life == "" || proof.WhyNoSpare(p) != "":
+	case member.Async || !member.Alive || member.RunID == "" || proof.WhyNoSpare(p) != "":
 		return gradeUnusable
-	case p.Partner.ReplaysSlowly() || r.passedOver.namesWithin(member.Node, now, passOverTime):
+	case p.Standby.ReplaysSlowly() || r.passedOver.namesWithin(member.Node, now, passOverTime):
 		return gradeSlow
-	case member.Unfit != "" || p.Partner.Obstacle != "" || p.Partner.Loses != "" || p.Partner.Rehearsal.Failed != "":
+	case member.Ineligible != "" || p.Standby.Obstacle != "" || p.Standby.Loses != "" || p.Standby.Rehearsal.Failed != "":
 		return gradeCopyOnly
 	}
 	return gradeReady
@@ -97,12 +97,12 @@ func (m *Machine) gradeCandidate(now time.Duration, own proof.Facts, member dbst
 func (m *Machine) chooseBestSpare(now time.Duration, own proof.Facts) (node string, best candidateGrade) {
 	g := m.ledger
 	for _, member := range g.Members {
-		if member.Node == g.Self || member.Node == g.Data.Partner {
+		if member.Node == g.Self || member.Node == g.Data.Standby {
 			continue
 		}
 		switch grade := m.gradeCandidate(now, own, member); {
 		case grade == gradeUnusable:
-		case member.Node == g.Wanted && g.Data.Partner != "":
+		case member.Node == g.Wanted && g.Data.Standby != "":
 			return member.Node, grade
 		case grade > best || grade == best && g.serverOf(member.Node).Acknowledges:
 			node, best = member.Node, grade
@@ -119,7 +119,7 @@ func (m *Machine) nominateStandby(
 	if s := g.serverOf(r.slowStandby.node); !s.Fresh || !s.Up {
 		r.slowStandby = timedNode{}
 	}
-	if g.Data.Partner != "" || !m.server.Waits || m.Never && m.WaitsForNominee(now) == 0 {
+	if g.Data.Standby != "" || !m.server.Waits || m.Never && m.WaitsForNominee(now) == 0 {
 		r.beganAt = 0
 	}
 	mustNotBegin := !g.hasThirdMember() || g.Maintenance || g.Sealed || g.CutOff || m.isStalledLocally(now)
@@ -129,7 +129,7 @@ func (m *Machine) nominateStandby(
 	case mustNotBegin && r.beganAt == 0 || !m.server.Writable:
 		r.spare, r.nominee, r.ineligibleSince = "", timedNode{}, 0
 		return ""
-	case g.Data.Partner == "":
+	case g.Data.Standby == "":
 		m.keepOrChangeNominee(now, own)
 		return ""
 	case !m.standbyIsReceivingBacklog(now):
@@ -148,7 +148,7 @@ func (m *Machine) whyReplace(
 	now time.Duration, verdict proof.Verdict, silentFor time.Duration, spare candidateGrade,
 ) string {
 	g, r := m.ledger, &m.replacement
-	standby, _ := g.findMember(g.Data.Partner)
+	standby, _ := g.findMember(g.Data.Standby)
 	s, limit := g.serverOf(standby.Node), replaceAfter
 	handsOver := m.server.stop.Ordered || m.In(Switchover)
 	if s.Fresh && (spare < gradeReady || handsOver || r.slowStandby.namesWithin(r.spare, now, slowStandbyPause)) {
@@ -157,7 +157,7 @@ func (m *Machine) whyReplace(
 	obstacle := g.whyNoTakeover(standby)
 	ineligibleFor := trackDuration(&r.ineligibleSince, now, obstacle != "" && spare == gradeReady)
 	// One missed check is not enough.
-	serverIsDown := s.Reports && !s.Up && (verdict.Level == proof.Silent || standby.Life == "" && !s.LockedOut)
+	serverIsDown := s.Reports && !s.Up && (verdict.Level == proof.Silent || standby.RunID == "" && !s.LockedOut)
 	mayBeNeededAtOnce := handsOver && !standby.OutOfService || !m.stall.hasRecentCommit(now)
 	switch {
 	case spare == gradeUnusable:
@@ -182,8 +182,8 @@ func (m *Machine) whyReplace(
 // whyNoTakeover says why a standby that has every commit would not replace a dead primary, or "".
 func (g ledgerView) whyNoTakeover(standby dbstate.Member) string {
 	switch s := g.serverOf(standby.Node); {
-	case standby.Unfit != "":
-		return standby.Unfit
+	case standby.Ineligible != "":
+		return standby.Ineligible
 	case !standby.Alive:
 		return "solevip on " + s.Node + " is not responding"
 	case s.FullDisk != "":
@@ -222,7 +222,7 @@ func (m *Machine) hasPendingProposal() bool {
 	g, r := m.ledger, m.replacement
 	byThisProcess := r.proposedSerial == g.Data.Serial+1
 	byEarlierProcess := !r.oldProposalsAreStale && m.server.Waits
-	return len(g.Members) > 2 && g.Data.Partner == "" && (byThisProcess || byEarlierProcess)
+	return len(g.Members) > 2 && g.Data.Standby == "" && (byThisProcess || byEarlierProcess)
 }
 
 // standbyWaitLimit is alone_after, or [LeastTolerance] where that is "never".
@@ -284,6 +284,6 @@ func (g ledgerView) hasThirdMember() bool { return len(g.Members) > 2 }
 func (g ledgerView) mayAcknowledge(member dbstate.Member) bool {
 	s := g.serverOf(member.Node)
 	reportIsCurrent := s.Fresh && s.Up && s.Serial == g.Data.Serial
-	known := g.Data.Partner != "" && reportIsCurrent && g.serverOf(g.Self).Nominee != member.Node
+	known := g.Data.Standby != "" && reportIsCurrent && g.serverOf(g.Self).Nominee != member.Node
 	return s.Acknowledges || s.Volunteers || !known && !(member.Async && s.Up)
 }

@@ -51,19 +51,19 @@ type copyState struct {
 // its receiver is started again.
 func (m *Machine) chooseAsReplica(now time.Duration) (Step, string) {
 	g, s := m.ledger, m.server
-	primary, known := g.findMember(g.Data.Writer)
+	primary, known := g.findMember(g.Data.Primary)
 	follows := s.Source.IsValid() && s.Source == primary.Address
 	// An incomplete check may lack the source. The former primary is known to have none.
 	sourceUnknown := !s.Source.IsValid() && s.Unsure != "" && g.Data.Former != g.Self
 	isInterrupted := sourceUnknown || follows && !(s.Connected && s.Applying)
 	interruptedFor := trackDuration(&m.replica.interruptedSince, now, isInterrupted)
 	// A standby that has restarted can't take over, so it has nothing to lose, and commits wait for it.
-	restarted := g.isStandby() && s.Life != "" && s.Life != g.Data.Life
+	restarted := g.isStandby() && s.RunID != "" && s.RunID != g.Data.RunID
 	isWorkingStandby := follows && s.Connected && s.Acknowledges && g.isStandby()
 	primaryIsPresent := primary.Alive || primary.Promised && (restarted || isWorkingStandby)
 	switch {
 	case !known:
-		return noStep, g.Data.Writer + " was the last primary, but isn't in this node's configuration"
+		return noStep, g.Data.Primary + " was the last primary, but isn't in this node's configuration"
 	case m.mustUnblockReplay(now):
 		return Unblock, "replay is blocked, and the database server of " + primary.Node + " is down"
 	case !g.Holds || !primaryIsPresent || g.serverOf(primary.Node).Lacks != "":
@@ -98,7 +98,7 @@ func (m *Machine) chooseAsReplica(now time.Duration) (Step, string) {
 // about to take over.
 func (m *Machine) leavesReplayPaused(now time.Duration) bool {
 	g := m.ledger
-	primary, _ := g.findMember(g.Data.Writer)
+	primary, _ := g.findMember(g.Data.Primary)
 	side := g.serverOf(primary.Node)
 	needed := g.isStandby() && (g.Wanted == g.Self || primary.OutOfService || side.Leaves() || side.Ails())
 	return m.server.Replay.Paused && now-m.replica.pausedSince < proof.PauseTime && !needed
@@ -117,10 +117,10 @@ func (m *Machine) mustTakeNewName() bool {
 // a nominee it is the first member with a trusted copy and a running server, preferably a healthy one.
 func (m *Machine) ShouldAcknowledge() bool {
 	g, fallback := m.ledger, ""
-	if g.Data.Partner != "" {
+	if g.Data.Standby != "" {
 		return g.isStandby()
 	}
-	if nominee, s := g.serverOf(g.Data.Writer).Nominee, m.server; nominee != "" {
+	if nominee, s := g.serverOf(g.Data.Primary).Nominee, m.server; nominee != "" {
 		self, _ := g.findMember(g.Self)
 		stillAcknowledges := s.Acknowledges && s.Connected && s.Source == m.Primary().Address
 		return nominee == g.Self && !self.Async || stillAcknowledges
@@ -135,10 +135,10 @@ func (m *Machine) ShouldAcknowledge() bool {
 		if self {
 			s.Trusted = g.Data.Trusts(g.Self, m.server.Copy)
 		}
-		isDown := !self && (!member.Alive || member.Life == "")
+		isDown := !self && (!member.Alive || member.RunID == "")
 		isLeaving := (member.OutOfService || s.Leaves()) && g.hasThirdMember()
 		switch {
-		case member.Node == g.Data.Writer || member.Async || !s.Trusted || isDown:
+		case member.Node == g.Data.Primary || member.Async || !s.Trusted || isDown:
 		case s.Breaks == "" && s.FullDisk == "" && !isLeaving:
 			return self
 		case fallback == "":

@@ -24,7 +24,7 @@ import (
 //	config FIELDS         change the Config; FIELDS are JSON members, whose names need no quotes
 //	server FIELDS         change what the checks find; "server new FIELDS" starts from nothing
 //	unit FIELDS           change what the unit has noted of a stop
-//	ledger FIELDS         change the Standing
+//	ledger FIELDS         change the GroupState
 //	third                 add db3 as a healthy replica
 //	db2 FIELDS            change the facts that db2 reports; likewise db3
 //	member NAME FIELDS    change what else the ledger says of a member
@@ -64,7 +64,7 @@ type player struct {
 	now time.Duration
 	out strings.Builder
 
-	ledger       dbstate.Standing
+	ledger       dbstate.GroupState
 	server       dbstate.State
 	stop         dbstate.Stop
 	db2, db3     proof.Facts
@@ -104,7 +104,7 @@ func (p *player) play(line string) {
 		p.ledger.Members = append(slices.Clone(p.ledger.Members), dbstate.Member{Peer: dbstate.Peer{Node: "db3"}})
 		p.ledger.Data.Copies += " db3=c3"
 		p.play(`member db3 Address: "10.0.0.3:3306", Life: "1", Alive: true, Fresh: true`)
-		p.db3 = proof.Facts{Up: true, Source: p.ledger.Data.Writer, Receiving: true, Applying: true, Advancing: true}
+		p.db3 = proof.Facts{Up: true, Source: p.ledger.Data.Primary, Receiving: true, Applying: true, Advancing: true}
 	case "member":
 		name, fields, _ := strings.Cut(rest, " ")
 		p.ledger.Members = slices.Clone(p.ledger.Members)
@@ -253,7 +253,7 @@ func (p *player) playSecond() {
 	}
 	if f := p.m.collectFacts(p.now); p.showsReport {
 		p.report("receiving", fmt.Sprint(f.Receiving))
-		p.report("errant", map[bool]string{true: "yes"}[f.Extra])
+		p.report("errant", map[bool]string{true: "yes"}[f.Errant])
 		p.report("only copy", p.m.Findings().OnlyCopy)
 	}
 	p.report("notice", p.m.Status().Notice.Text)

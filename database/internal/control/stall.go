@@ -62,7 +62,7 @@ func findStallCause(s dbstate.State, heartbeat time.Duration, failing bool) stal
 		return staysReadOnly
 	case on == dbstate.OnLock:
 		return stalledByLock
-	case on == dbstate.OnPartner:
+	case on == dbstate.OnStandby:
 		return stalledByStandby
 	case late && (on == dbstate.OnStorage || s.FullDisk != ""):
 		return stalledByStorage
@@ -134,7 +134,7 @@ func (m *Machine) updateStall(now time.Duration) {
 		v.localSince = 0
 	}
 	// The standby may see commits end on a server that is too busy for checks. Its report lags a little.
-	standby, _ := g.findMember(g.Data.Partner)
+	standby, _ := g.findMember(g.Data.Standby)
 	mayBeBusy := !s.Up && !s.Hangs
 	if mayBeBusy && m.role.epoch != 0 && g.standbyCannotSeeCommits(v.standbySeesCommits) {
 		v.unseenUntil = now - CheckEvery
@@ -169,7 +169,7 @@ func (v *stallState) recordCause(now, checkBegan time.Duration, c stallCause) {
 // standbyCannotSeeCommits reports whether the standby is unable to say that commits have stopped.
 // It is away, or it saw commits until its link broke.
 func (g ledgerView) standbyCannotSeeCommits(sawCommits bool) bool {
-	m, hasStandby := g.findMember(g.Data.Partner)
+	m, hasStandby := g.findMember(g.Data.Standby)
 	p := g.serverOf(m.Node)
 	isAway := !m.Alive || p.Reports && !p.Up
 	return hasStandby && (isAway || sawCommits && !p.Receiving)
@@ -235,7 +235,7 @@ func (m *Machine) hasHeldRepliesTooLong(now time.Duration) bool {
 // StreamToStandby returns the standby's connection among those of all members, or zero. The only
 // other member may connect from another of its addresses.
 func (m *Machine) StreamToStandby(all []dbstate.Stream) dbstate.Stream {
-	standby, hasStandby := m.ledger.findMember(m.ledger.Data.Partner)
+	standby, hasStandby := m.ledger.findMember(m.ledger.Data.Standby)
 	isOnlyOne := len(all) == 1 && len(m.ledger.Members) == 2
 	for _, s := range all {
 		if hasStandby && (s.To.Addr() == standby.Address.Addr().Unmap().WithZone("") || isOnlyOne) {

@@ -9,7 +9,7 @@ import (
 
 func TestOnlyTheStandbysStreamCounts(t *testing.T) {
 	var m Machine
-	m.ledger.Data.Partner = "2"
+	m.ledger.Data.Standby = "2"
 	var streams []dbstate.Stream
 	for _, node := range []string{"1", "3", "2"} {
 		at := netip.MustParseAddrPort("[fd00::" + node + "]:3306")

@@ -44,10 +44,10 @@ type standbyState struct {
 
 // chooseAsPrimary keeps a synchronous standby for as long as there is one. The first match wins.
 func (m *Machine) chooseAsPrimary(now time.Duration, own proof.Facts) (Step, string) {
-	g, s, hasStandby := m.ledger, m.server, m.ledger.Data.Partner != ""
+	g, s, hasStandby := m.ledger, m.server, m.ledger.Data.Standby != ""
 	var verdict proof.Verdict
 	if hasStandby {
-		verdict = proof.Judge(g.combineReports(own, g.Data.Partner))
+		verdict = proof.Judge(g.combineReports(own, g.Data.Standby))
 	}
 	silent, ownFault := verdict.Level == proof.Silent, m.isStalledLocally(now)
 	silentFor := m.measureSilence(now, silent && !ownFault)
@@ -60,7 +60,7 @@ func (m *Machine) chooseAsPrimary(now time.Duration, own proof.Facts) (Step, str
 		whyNoStandby = g.whyNotStandby(own, candidate)
 	}
 	candidateIsReady := whyNoStandby == ""
-	candidateIsRecorded := g.Data.Partner == candidate.Node && g.Data.Life == candidate.Life
+	candidateIsRecorded := g.Data.Standby == candidate.Node && g.Data.RunID == candidate.RunID
 	nomineeIsReported := g.serverOf(g.Self).Nominee == m.Nominee()
 	searchTimedOut := seeking && !waits
 	mustWaitButDoesNot := !hasStandby && !s.Waits && m.Never
@@ -75,7 +75,7 @@ func (m *Machine) chooseAsPrimary(now time.Duration, own proof.Facts) (Step, str
 	case whyReplace != "" && (verdict.Level == proof.Broken || nomineeIsReported):
 		// The report comes first. It shows that the ledger works, and keeps the standby acknowledging.
 		if silent || m.replies.Owed >= replaceAfter {
-			m.replacement.slowStandby = timedNode{g.Data.Partner, now}
+			m.replacement.slowStandby = timedNode{g.Data.Standby, now}
 		}
 		return ReplaceStandby, whyReplace
 	case whyReplace != "" && m.WaitsForNominee(now) > 0:
@@ -83,13 +83,13 @@ func (m *Machine) chooseAsPrimary(now time.Duration, own proof.Facts) (Step, str
 	case verdict.Level == proof.Broken:
 		return DropStandby, verdict.Why
 	case hasStandby && ownFault:
-		return noStep, "commits hang on the primary itself, so " + g.Data.Partner + " stays the synchronous standby"
+		return noStep, "commits hang on the primary itself, so " + g.Data.Standby + " stays the synchronous standby"
 	case m.StandbyLeaves():
 		return DropStandby, g.whyStandbyLeaves()
 	case silent && g.CutOff: // the ledger could accept the command long after its reason has passed
 		return noStep, verdict.Why + "; the primary can't switch to asynchronous commits without a quorum"
 	case silent && !m.Never && silentFor >= m.AloneAfter:
-		return DropStandby, fmt.Sprintf("%s has not acknowledged commits for %v", g.Data.Partner, silentFor.Round(100*time.Millisecond))
+		return DropStandby, fmt.Sprintf("%s has not acknowledged commits for %v", g.Data.Standby, silentFor.Round(100*time.Millisecond))
 	case m.hasPendingProposal() && (g.CutOff || now-m.replacement.addedAt < CheckEvery):
 		return noStep, "waiting for the ledger to record the synchronous standby"
 	case m.hasPendingProposal():
@@ -120,7 +120,7 @@ func (m *Machine) chooseAsPrimary(now time.Duration, own proof.Facts) (Step, str
 	case !verdict.Whole():
 		return noStep, verdict.Why
 	}
-	return noStep, g.Data.Partner + " is the synchronous standby"
+	return noStep, g.Data.Standby + " is the synchronous standby"
 }
 
 // measureSilence returns how long the standby has not acknowledged. The time that commits waited
@@ -151,7 +151,7 @@ func (m *Machine) StandbyLeaves() bool {
 
 // whyStandbyLeaves says why an operator wants the standby to give up its role, or "".
 func (g ledgerView) whyStandbyLeaves() string {
-	switch standby, _ := g.findMember(g.Data.Partner); {
+	switch standby, _ := g.findMember(g.Data.Standby); {
 	case standby.Async:
 		return standby.Node + " is configured as asynchronous"
 	case g.serverOf(standby.Node).Leaves():
@@ -163,16 +163,16 @@ func (g ledgerView) whyStandbyLeaves() string {
 // AwaitsDrop reports whether commits wait for this replica, and an announced stop would end that.
 func (m *Machine) AwaitsDrop() bool {
 	g := m.ledger
-	primary := g.serverOf(g.Data.Writer)
-	waits := g.isStandby() || g.Data.Partner == "" && primary.Waits
+	primary := g.serverOf(g.Data.Primary)
+	waits := g.isStandby() || g.Data.Standby == "" && primary.Waits
 	canDoWithout := !m.Never || primary.Spare != "" || primary.Nominee != ""
-	return waits && primary.Open && g.Holds && canDoWithout && !g.CutOff
+	return waits && primary.Writable && g.Holds && canDoWithout && !g.CutOff
 }
 
 // MustTakeOver reports whether this standby may have the only copy of acknowledged commits that is left.
 func (m *Machine) MustTakeOver() bool {
 	g := m.ledger
-	primary, _ := g.findMember(g.Data.Writer)
+	primary, _ := g.findMember(g.Data.Primary)
 	return g.isStandby() && (!g.Holds || !primary.Alive || g.serverOf(primary.Node).Ails())
 }
 
@@ -190,7 +190,7 @@ func (m *Machine) DropNeedsVerifiedData() bool {
 
 // DropsAfterFailedAdd reports whether the wait that a failed [AddStandby] may have set is removed.
 func (m *Machine) DropsAfterFailedAdd(cause Cause) bool {
-	return !m.Never && !(cause == NotInForce && m.ledger.Data.Partner == "")
+	return !m.Never && !(cause == NotInForce && m.ledger.Data.Standby == "")
 }
 
 // Breach says why the standby must be dropped at once, or "". With gap, no other copy stays trusted.
@@ -199,7 +199,7 @@ func (m *Machine) Breach(now time.Duration) (why string, gap bool) {
 		return "", false
 	}
 	g, own := m.ledger, m.collectFacts(now)
-	if verdict := proof.Judge(g.combineReports(own, g.Data.Partner)); verdict.Level == proof.Broken {
+	if verdict := proof.Judge(g.combineReports(own, g.Data.Standby)); verdict.Level == proof.Broken {
 		return verdict.Why, own.Gap && !g.Sealed
 	}
 	return "", false
@@ -222,7 +222,7 @@ func (m *Machine) standbyMayLackWrites() bool {
 // Candidate returns the nominee, or else the one member whose server acknowledges commits.
 func (m *Machine) Candidate() (dbstate.Member, bool) {
 	g, from := m.ledger, m.server.Answering
-	if m.Nominee() != "" && g.Data.Partner == "" {
+	if m.Nominee() != "" && g.Data.Standby == "" {
 		return g.findMember(m.Nominee())
 	}
 	if len(from) != 1 {
@@ -248,10 +248,10 @@ func (g ledgerView) whyNotStandby(own proof.Facts, m dbstate.Member) string {
 		return "there is no quorum"
 	case m.Async:
 		return m.Node + " is configured as asynchronous"
-	case m.Life == "" || !m.Alive:
+	case m.RunID == "" || !m.Alive:
 		return "waiting for a report on the database server of " + m.Node
 	}
-	return proof.WhyNotPair(g.combineReports(own, m.Node))
+	return proof.WhyNotStandby(g.combineReports(own, m.Node))
 }
 
 // BeginProof is called before a standby is added. [StandbyProved] returns the result.

@@ -33,7 +33,7 @@ func (m *Machine) Status() Status {
 	r.Problems = slices.Concat(r.Problems, m.stallProblems(r.At), rehearsed)
 	r.Problems, r.Notice = m.addRebuildProblem(r.Problems), m.rebuild.notice
 	if m.trust.primaryLacksData { // nothing may advise a rebuild
-		r.Failed, r.Errant, r.Doing = "", nil, "don't rebuild this node: "+g.Data.Writer+" may be missing writes that this node has"
+		r.Failed, r.Errant, r.Doing = "", nil, "don't rebuild this node: "+g.Data.Primary+" may be missing writes that this node has"
 	}
 	for i, p := range r.Problems {
 		if p.Breaks && (m.trust.primaryLacksData || m.mayBeOnlyCopy()) {
@@ -63,7 +63,7 @@ func (m *Machine) HoldLedger() hold.Ledger {
 	switch g := m.ledger; {
 	case g.Data.IsDetached() && g.isPrimary(): // a deposed primary may learn of a later detach
 		return hold.Detached
-	case g.isPrimary() && g.Epoch != 0 && g.Data.Epoch == g.Epoch && g.Data.Partner == "":
+	case g.isPrimary() && g.Epoch != 0 && g.Data.Epoch == g.Epoch && g.Data.Standby == "":
 		return hold.Alone
 	}
 	return hold.Paired

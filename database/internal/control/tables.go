@@ -12,8 +12,8 @@ type tableDifference struct {
 // compareTables reports tables that bypassed the log. A replica that isn't connected is not compared,
 // because its heartbeats may be from another history.
 func (m *Machine) compareTables(s dbstate.State) []dbstate.Problem {
-	r, d, primary := &m.replica, &m.replica.tables, m.Side(m.ledger.Data.Writer)
-	if s.Connected && s.Source == m.Primary().Address && primary.Open && shareHeartbeat(s.Tables, primary.Tables) {
+	r, d, primary := &m.replica, &m.replica.tables, m.Side(m.ledger.Data.Primary)
+	if s.Connected && s.Source == m.Primary().Address && primary.Writable && shareHeartbeat(s.Tables, primary.Tables) {
 		*d = tableDifference{primary.Node, s.Copy, primary.Tables.Count - s.Tables.Count}
 		r.compareTableCounts(s.Tables.Count, primary.Tables.Count)
 	} else {
@@ -69,5 +69,5 @@ func (m *Machine) checkForSurplusTables(s dbstate.State, primary dbstate.Tables)
 // awaitsTableCount reports whether only one of the two servers has counted its tables yet.
 func (m *Machine) awaitsTableCount() bool {
 	var unknown dbstate.Tables
-	return m.server.Up && (m.server.Tables == unknown) != (m.Side(m.ledger.Data.Writer).Tables == unknown)
+	return m.server.Up && (m.server.Tables == unknown) != (m.Side(m.ledger.Data.Primary).Tables == unknown)
 }

@@ -45,7 +45,7 @@ func (m *Machine) updateTrust(now time.Duration, s dbstate.State) {
 	c.pending = c.pending && (s.Copy == "" || s.Copy == c.id) // otherwise somebody has replaced it
 	m.updateMissedWrites(now, s)
 	r := m.trust.rejection
-	isOtherServer := s.Up && (s.Life != r.runID || s.Copy != r.copyID)
+	isOtherServer := s.Up && (s.RunID != r.runID || s.Copy != r.copyID)
 	if m.ledger.Data.Serial != r.serial || isOtherServer {
 		m.trust.rejection = rejection{}
 	}
@@ -60,18 +60,18 @@ func describeGap(s dbstate.State) string {
 // may be gone by then. A primary also remembers it while the cause lasts, so that no copy begins.
 func (m *Machine) updateMissedWrites(now time.Duration, s dbstate.State) {
 	g, why := m.ledger, describeGap(s)
-	if m.trust.recalledMissedWrites != "" && g.Data.Writer != "" {
+	if m.trust.recalledMissedWrites != "" && g.Data.Primary != "" {
 		m.recordMissedWrites(m.trust.recalledMissedWrites)
 		m.trust.recalledMissedWrites = ""
 	}
 	lasts := g.isPrimary() && s.Writable && (why != "" || now < m.heartbeat.logOffUntil)
 	switch {
-	case g.Data.Writer == "" || g.Data.IsDetached() || !lasts && !m.trustsAffectedCopy():
+	case g.Data.Primary == "" || g.Data.IsDetached() || !lasts && !m.trustsAffectedCopy():
 		m.trust.missedWrites = ""
 	case why != "" && s.Writable == g.isPrimary(): // a read-only primary has committed nothing
 		m.recordMissedWrites(why)
-	case g.isStandby() && g.serverOf(g.Data.Writer).Recovering:
-		m.recordMissedWrites(g.Data.Writer + " is being recovered from a backup, which a failover would undo")
+	case g.isStandby() && g.serverOf(g.Data.Primary).Recovering:
+		m.recordMissedWrites(g.Data.Primary + " is being recovered from a backup, which a failover would undo")
 	}
 }
 
@@ -123,7 +123,7 @@ func (m *Machine) copyIsUnregistered(own proof.Facts) bool {
 	case g.Sealed || s.Copy == "" || listed == s.Copy:
 		return false
 	case g.isPrimary():
-		return m.isPromotedForLease() && s.Writable && own.Beating
+		return m.isPromotedForLease() && s.Writable && own.HasHeartbeat
 	}
 	return m.hasNewCopy() || listed == arbiter.AnyCopy && s.Connected && !own.Gap
 }
@@ -161,7 +161,7 @@ func (e Rebuilt) apply(m *Machine, _ time.Duration) {
 // WhyNotVouch says why an operator's word can't make a server in this state trusted.
 func (m *Machine) WhyNotVouch(s dbstate.State) error {
 	switch g, primary := m.ledger, m.Primary(); {
-	case g.Data.Writer == "" || g.isPrimary():
+	case g.Data.Primary == "" || g.isPrimary():
 		return fmt.Errorf("%s is not a replica", g.Self)
 	case s.Recovery != "":
 		return errors.New("the database server was restored with recovery.signal, so it doesn't replicate")
@@ -180,7 +180,7 @@ func (m *Machine) WhyNotReplica() error {
 	switch g := m.ledger; {
 	case g.Data.IsDetached():
 		return errors.New("the database is detached")
-	case m.role.epoch != 0 || g.isPrimary() || g.Data.Writer == "":
+	case m.role.epoch != 0 || g.isPrimary() || g.Data.Primary == "":
 		return fmt.Errorf("%s is the primary, so it cannot be rebuilt", g.Self)
 	}
 	return nil
@@ -188,14 +188,14 @@ func (m *Machine) WhyNotReplica() error {
 
 // WhyNoCopy says why no copy of the primary's data could be trusted now.
 func (m *Machine) WhyNoCopy() error {
-	switch g, primary := m.ledger, m.Side(m.ledger.Data.Writer); {
+	switch g, primary := m.ledger, m.Side(m.ledger.Data.Primary); {
 	case g.Sealed:
 		return fmt.Errorf("%w, so no replica can be rebuilt: restart the daemons on the new ledger first", arbiter.ErrSealed)
 	case primary.Lacks != "":
 		return fmt.Errorf("%s; this node's data may be the only complete copy", primary.Lacks)
-	case primary.Up && !primary.Open && !primary.Trusted && g.Data.Epoch > 0: // only a promotion verifies its data
+	case primary.Up && !primary.Writable && !primary.Trusted && g.Data.Epoch > 0: // only a promotion verifies its data
 		return fmt.Errorf("the data on %s were replaced or restored, and that server has not been promoted since; this node's data may be the only complete copy", primary.Node)
-	case primary.Gap && primary.Open:
+	case primary.Gap && primary.Writable:
 		return fmt.Errorf("%s: %s; a rebuilt replica would miss writes unnoticed", primary.Node, primary.Breaks)
 	case m.replica.tables.missing > 0 && primary.Tables.Loader != "":
 		return fmt.Errorf("an administrator's session %s on %s may still be loading data with sql_log_bin = 0, which a copy would miss; try again when that session has ended", primary.Tables.Loader, primary.Node)
@@ -213,7 +213,7 @@ func (m *Machine) WhyNoBackup() error {
 
 // GapMayEnd reports whether beginning a copy may end a gap in the primary's log.
 func (m *Machine) GapMayEnd() bool {
-	primary := m.Side(m.ledger.Data.Writer)
+	primary := m.Side(m.ledger.Data.Primary)
 	return primary.Gap && primary.Lacks == ""
 }
 
@@ -221,7 +221,7 @@ func (m *Machine) GapMayEnd() bool {
 func (m *Machine) Rejection() string { return cmp.Or(m.WhyRecoveryWaits(), m.trust.rejection.why) }
 
 func (e DataRejected) apply(m *Machine, now time.Duration) {
-	m.trust.rejection = rejection{e.Why, e.State.Life, e.State.Copy, m.ledger.Data.Serial}
+	m.trust.rejection = rejection{e.Why, e.State.RunID, e.State.Copy, m.ledger.Data.Serial}
 	m.notifyIfFactsChanged(now)
 	m.emit(CheckNow{})
 }

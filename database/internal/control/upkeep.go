@@ -73,7 +73,7 @@ func (m *Machine) mayRunTask(task dbstate.Task) bool {
 		return false
 	case task == dbstate.CancelWaits: // otherwise somebody else has switched the wait off
 		return !m.Never && m.HoldLedger() == hold.Alone
-	case m.ledger.Data.Writer == "": // after a restart without a quorum
+	case m.ledger.Data.Primary == "": // after a restart without a quorum
 		return m.role.epoch != 0
 	}
 	return m.ledger.isPrimary()

@@ -17,18 +17,18 @@ import (
 
 // Pair is a writer, and the server that gets the backups.
 type Pair struct {
-	T          *testing.T
-	Ctx        func() context.Context
-	Writer, To database.Driver
-	At         dbstate.Peer // the writer's
-	beats      uint64
+	T           *testing.T
+	Ctx         func() context.Context
+	Primary, To database.Driver
+	At          dbstate.Peer // the writer's
+	heartbeats  uint64
 }
 
-// Beat commits the writer's next heartbeat.
-func (p *Pair) Beat() {
+// Heartbeat commits the primary's next heartbeat.
+func (p *Pair) Heartbeat() {
 	p.T.Helper()
-	p.beats++
-	if _, err := p.Writer.CommitHeartbeat(p.Ctx(), dbstate.Heartbeat{Data: "D", Number: p.beats}); err != nil {
+	p.heartbeats++
+	if _, err := p.Primary.CommitHeartbeat(p.Ctx(), dbstate.Heartbeat{Data: "D", Number: p.heartbeats}); err != nil {
 		p.T.Fatal(err)
 	}
 }
@@ -37,18 +37,18 @@ func (p *Pair) Beat() {
 // the backup is trusted only without one.
 func (p *Pair) Restore(script string, want error) {
 	p.T.Helper()
-	p.Beat()
+	p.Heartbeat()
 	trusted, began := false, time.Now()
 	k := database.NewKeeper(database.Options{
 		Server: p.To, Clock: func() time.Duration { return time.Since(began) + time.Hour },
 		Agree: func(context.Context, arbiter.Command) error { trusted = true; return nil },
 	})
-	k.Tell(dbstate.Standing{
-		Self: "self", Members: []dbstate.Member{{Peer: p.At}}, Heartbeat: arbiter.Heartbeat{Data: "D", Number: p.beats},
-		Data: arbiter.Data{Writer: p.At.Node, Copies: p.At.Node + "=id"},
+	k.Tell(dbstate.GroupState{
+		Self: "self", Members: []dbstate.Member{{Peer: p.At}}, Heartbeat: arbiter.Heartbeat{Data: "D", Number: p.heartbeats},
+		Data: arbiter.Data{Primary: p.At.Node, Copies: p.At.Node + "=id"},
 	})
 	err := k.Restore(p.Ctx(), database.RestoreCommand{Path: "/bin/sh", Args: []string{"-ec", script}}, func(ctx context.Context, _ string, into any) error {
-		found, err := p.Writer.Describe(ctx)
+		found, err := p.Primary.Describe(ctx)
 		text, _ := json.Marshal(found)
 		return cmp.Or(err, json.Unmarshal(text, into))
 	})

@@ -14,7 +14,7 @@ import (
 
 // Driver is what [Upkeep] needs of a driver.
 type Driver interface {
-	Look(context.Context) dbstate.State
+	Check(context.Context) dbstate.State
 	Upkeep(context.Context, dbstate.Task) error
 }
 
@@ -28,8 +28,8 @@ type Upkeep struct {
 
 var began = time.Now()
 
-// Look returns a check as the keeper reports it, and starts the tasks that are due.
-func (u *Upkeep) Look(ctx context.Context, d Driver, members ...dbstate.Peer) dbstate.State {
+// Check returns a check as the keeper reports it, and starts the tasks that are due.
+func (u *Upkeep) Check(ctx context.Context, d Driver, members ...dbstate.Peer) dbstate.State {
 	s := u.check(ctx, d, members)
 	if s.Unsure == "" && slices.Contains(s.Due, dbstate.Confirm) { // the keeper sets a timer for this
 		time.Sleep(syncset.ConfirmGrace)
@@ -39,7 +39,7 @@ func (u *Upkeep) Look(ctx context.Context, d Driver, members ...dbstate.Peer) db
 }
 
 func (u *Upkeep) check(ctx context.Context, d Driver, members []dbstate.Peer) dbstate.State {
-	s := d.Look(ctx)
+	s := d.Check(ctx)
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	s = u.control.Observe(time.Since(began), s, members)
@@ -61,8 +61,8 @@ func (u *Upkeep) check(ctx context.Context, d Driver, members []dbstate.Peer) db
 	return s
 }
 
-// Pair runs a driver's Pair. The keeper checks the server before it, so call [Upkeep.Look] first.
-func (u *Upkeep) Pair(pair func() error) error {
+// EnableSync runs a driver's EnableSync. The keeper checks the server before it, so call [Upkeep.Check] first.
+func (u *Upkeep) EnableSync(pair func() error) error {
 	err := u.prove(u.control.Acks.BeginQuery, pair)
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -37,7 +37,7 @@ func (k Kind) mark(secret account.Secret) (column, value string) {
 
 // mismatch is how the server's accounts differ from the file.
 type mismatch struct {
-	account.Standing
+	account.Condition
 	secret  account.Secret
 	missing []string          // hosts
 	spare   []string          // accounts
@@ -186,20 +186,20 @@ func (h *Host) Admit(ctx context.Context, node string, seen netip.Addr, m accoun
 
 // AccountProblems are those that a look reports.
 func (h *Host) AccountProblems(ctx context.Context, s dbstate.State) []dbstate.Problem {
-	return h.accounts.Problems(func() (account.Standing, error) {
+	return h.accounts.Problems(func() (account.Condition, error) {
 		ctx, cancel := Soon(ctx, 200*time.Millisecond)
 		defer cancel()
 		c, err := h.Watch(ctx)
 		if err != nil {
-			return account.Standing{}, err
+			return account.Condition{}, err
 		}
 		defer c.Close()
 		m, err := h.compareAccounts(ctx, c)
-		m.Writer, m.Differs = s.Writable, m.Differs || !m.InTable && s.Connected && h.accounts.Outdated()
+		m.Primary, m.Differs = s.Writable, m.Differs || !m.InTable && s.Connected && h.accounts.Outdated()
 		if s.Writable && len(h.Expected().Members) > 1 {
 			m.Crowded = h.findSharedAddress(ctx, c)
 		}
-		return m.Standing, err
+		return m.Condition, err
 	})
 }
 
@@ -224,8 +224,8 @@ func (h *Host) findSharedAddress(ctx context.Context, c *Session) (shared netip.
 	return shared
 }
 
-// MendAccount corrects them. It reports whether a replica must be given its login anew.
-func (h *Host) MendAccount(ctx context.Context, c *Session) (outdated bool, err error) {
+// FixAccount corrects them. It reports whether a replica must be given its login anew.
+func (h *Host) FixAccount(ctx context.Context, c *Session) (outdated bool, err error) {
 	switch tabled, err := c.Password(ctx); {
 	case err != nil:
 		return false, nil // the look reports a server that doesn't answer, or isn't set up

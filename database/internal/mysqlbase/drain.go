@@ -262,8 +262,8 @@ func (d *drain) openGate(ctx context.Context) {
 	}
 }
 
-// CloseOrKill is [demote.OrKill] for this server, if it runs.
-func (h *Host) CloseOrKill(ctx context.Context, patient bool, politely func(context.Context, bool) error) error {
+// DemoteOrKill is [demote.OrKill] for this server, if it runs.
+func (h *Host) DemoteOrKill(ctx context.Context, patient bool, politely func(context.Context, bool) error) error {
 	if h.Gone() {
 		return nil
 	}
@@ -290,8 +290,8 @@ func (c *Session) ReadOnly(ctx context.Context, variable string, patient bool, c
 	}
 }
 
-// PartnerWatch implements [database.PartnerWatch] with a connection to the standby's server.
-type PartnerWatch struct {
+// StandbyWatch implements [database.StandbyWatch] with a connection to the standby's server.
+type StandbyWatch struct {
 	Host  *Host
 	There *Session
 	// Written is a query for the primary's position, as the column "at".
@@ -300,8 +300,8 @@ type PartnerWatch struct {
 	Applied func(ctx context.Context, at string) (bool, error)
 }
 
-// AwaitApplied implements [database.PartnerWatch].
-func (w *PartnerWatch) AwaitApplied(ctx context.Context) error {
+// AwaitApplied implements [database.StandbyWatch].
+func (w *StandbyWatch) AwaitApplied(ctx context.Context) error {
 	c, err := w.Host.Session(ctx)
 	if err != nil {
 		return err
@@ -317,9 +317,9 @@ func (w *PartnerWatch) AwaitApplied(ctx context.Context) error {
 	return nil
 }
 
-// Close implements [database.PartnerWatch]. The connection is parked, so that this server can follow
+// Close implements [database.StandbyWatch]. The connection is parked, so that this server can follow
 // the standby without a new login.
-func (w *PartnerWatch) Close() {
+func (w *StandbyWatch) Close() {
 	w.There.again = true
 	w.There.Close()
 }

@@ -29,11 +29,11 @@ func TestOnlyACloseThatFailsKills(t *testing.T) {
 
 	ctx, cancel := context.WithCancel(t.Context())
 	cancelled := func(ctx context.Context, _ bool) error { cancel(); return ctx.Err() }
-	if err := h.CloseOrKill(ctx, false, cancelled); err == nil || !process.Runs() {
+	if err := h.DemoteOrKill(ctx, false, cancelled); err == nil || !process.Runs() {
 		t.Errorf("a cancelled close ended with %v; the server runs: %v", err, process.Runs())
 	}
 	fails := func(context.Context, bool) error { return errors.New("it hangs") }
-	if err := h.CloseOrKill(t.Context(), false, fails); err != nil || process.Runs() {
+	if err := h.DemoteOrKill(t.Context(), false, fails); err != nil || process.Runs() {
 		t.Errorf("a failed close ended with %v; the server runs: %v", err, process.Runs())
 	}
 }

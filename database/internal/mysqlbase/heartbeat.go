@@ -27,23 +27,23 @@ const (
 	Writable = "CONCAT(@@global.read_only) IN ('0', 'OFF')"
 )
 
-// ErrClosed says that no heartbeat was written, because the server accepts no writes.
-var ErrClosed = errors.New("the database server is read-only")
+// ErrReadOnly says that no heartbeat was written, because the server accepts no writes.
+var ErrReadOnly = errors.New("the database server is read-only")
 
 // WriteHeartbeat commits the heartbeat row, and creates its table where that is missing. It keeps the
 // server's binlog_format, because readers of the log may understand no other. The caller finds out
 // whether the commit was logged and confirmed.
-func (h *Host) WriteHeartbeat(ctx context.Context, c *Session, beat dbstate.Heartbeat) (err error) {
+func (h *Host) WriteHeartbeat(ctx context.Context, c *Session, heartbeat dbstate.Heartbeat) (err error) {
 	h.stalls.begin(c.link.id)
 	defer func() { h.stalls.end(err) }()
-	err = c.writeHeartbeat(ctx, beat)
+	err = c.writeHeartbeat(ctx, heartbeat)
 	if !Missing(err) {
 		return err
 	}
 	if err := c.Do(ctx, createSchema, createHeartbeat); err != nil {
 		return err
 	}
-	return c.writeHeartbeat(ctx, beat)
+	return c.writeHeartbeat(ctx, heartbeat)
 }
 
 func (c *Session) writeHeartbeat(ctx context.Context, h dbstate.Heartbeat) error {
@@ -51,7 +51,7 @@ func (c *Session) writeHeartbeat(ctx context.Context, h dbstate.Heartbeat) error
 	if err := c.Exec(ctx, "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ"); err != nil {
 		return err
 	}
-	if err := c.isOpen(ctx); err != nil {
+	if err := c.checkWritable(ctx); err != nil {
 		return err
 	}
 	err := c.begin(ctx)
@@ -60,7 +60,7 @@ func (c *Session) writeHeartbeat(ctx context.Context, h dbstate.Heartbeat) error
 			h.Data, h.Number, h.Data, h.Number)
 	}
 	if err == nil {
-		err = c.isOpen(ctx) // the write may have waited for a lock while the server was closed
+		err = c.checkWritable(ctx) // the write may have waited for a lock while the server was closed
 	}
 	if err == nil {
 		err = c.Exec(ctx, HeartbeatCommit)
@@ -69,11 +69,11 @@ func (c *Session) writeHeartbeat(ctx context.Context, h dbstate.Heartbeat) error
 	return err
 }
 
-// isOpen fails on a closed server, which would accept the writes of an administrator.
-func (c *Session) isOpen(ctx context.Context) error {
+// checkWritable fails on a closed server, which would accept the writes of an administrator.
+func (c *Session) checkWritable(ctx context.Context) error {
 	row, err := c.Row(ctx, "SELECT "+Writable+" AS writable")
 	if err == nil && row["writable"] != "1" {
-		return ErrClosed
+		return ErrReadOnly
 	}
 	return err
 }

@@ -50,9 +50,9 @@ type kept struct {
 	// exited reports whether the server of the last connection has ended.
 	exited func() bool
 
-	life  context.Context // of all logins and statements; it ends with [kept.close]
-	end   context.CancelFunc
-	tasks sync.WaitGroup
+	lifetime context.Context // of all logins and statements; it ends with [kept.close]
+	end      context.CancelFunc
+	tasks    sync.WaitGroup
 
 	mu      sync.Mutex
 	changed chan struct{} // closed, and replaced, when a connection or a failure has come
@@ -74,7 +74,7 @@ type kept struct {
 
 func newKept(logIn func(context.Context, bool) (*link, error), exited func() bool) *kept {
 	k := &kept{logIn: logIn, exited: exited, changed: make(chan struct{})}
-	k.life, k.end = context.WithCancel(context.Background())
+	k.lifetime, k.end = context.WithCancel(context.Background())
 	return k
 }
 
@@ -87,7 +87,7 @@ func (k *kept) take(ctx context.Context, l *lane) (*link, error) {
 	for before := k.ended; ; {
 		k.dropDead()
 		switch {
-		case k.life.Err() != nil:
+		case k.lifetime.Err() != nil:
 			return nil, errDisconnected
 		case ctx.Err() != nil && k.failed != nil && !k.loginLasts(): // or the server may hang since
 			if errors.Is(k.failed, context.Cause(ctx)) {
@@ -107,7 +107,7 @@ func (k *kept) take(ctx context.Context, l *lane) (*link, error) {
 		select {
 		case <-changed:
 		case <-ctx.Done():
-		case <-k.life.Done():
+		case <-k.lifetime.Done():
 		}
 		k.mu.Lock()
 	}
@@ -154,7 +154,7 @@ func (k *kept) giveBack(c *link, fit bool) {
 
 // park is called with the lock.
 func (k *kept) park(c *link, fit bool) {
-	if c.idleSince = time.Now(); fit && k.life.Err() == nil {
+	if c.idleSince = time.Now(); fit && k.lifetime.Err() == nil {
 		k.idle = append(k.idle, c)
 	} else {
 		c.close()
@@ -198,7 +198,7 @@ func (k *kept) fill(idle int) {
 	if k.failed != nil {
 		lacking = min(lacking, 1)
 	}
-	for k.life.Err() == nil && len(k.logins) < lacking {
+	for k.lifetime.Err() == nil && len(k.logins) < lacking {
 		began, widen := time.Now(), len(k.idle)+k.busy > 0
 		k.logins = append(k.logins, began)
 		k.tasks.Go(func() { k.add(began, widen) })
@@ -207,7 +207,7 @@ func (k *kept) fill(idle int) {
 
 // add makes one connection. Only over another one can the server's limit be widened for it.
 func (k *kept) add(began time.Time, widen bool) {
-	ctx, cancel := Soon(k.life, loginTime)
+	ctx, cancel := Soon(k.lifetime, loginTime)
 	defer cancel()
 	c, err := k.logIn(ctx, widen)
 	slow, orphaned := time.Since(began) > slowLogin, err != nil && k.exited()
@@ -270,7 +270,7 @@ func (k *kept) close() {
 func (k *kept) start(task func()) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.life.Err() != nil {
+	if k.lifetime.Err() != nil {
 		go task()
 		return
 	}
@@ -279,13 +279,13 @@ func (k *kept) start(task func()) {
 
 // lanes are the uses of the kept connections.
 type lanes struct {
-	work, watch, beat, meter, log *lane
-	pulse, wait                   *lane
-	quick                         *lane // for KILL, and for max_connections
+	work, watch, heartbeat, meter, log *lane
+	pulse, wait                        *lane
+	quick                              *lane // for KILL, and for max_connections
 }
 
 func newLanes() lanes {
-	l := lanes{work: newLane(5), watch: newLane(4), beat: newLane(1), meter: newLane(1), log: newLane(1),
+	l := lanes{work: newLane(5), watch: newLane(4), heartbeat: newLane(1), meter: newLane(1), log: newLane(1),
 		pulse: urgentLane(), wait: urgentLane(), quick: urgentLane()}
 	l.work.yields = true
 	return l
@@ -306,7 +306,7 @@ func (h *Host) Lasting(ctx context.Context) (*Session, error) {
 // Heartbeats takes the connection for heartbeats. As with [Host.Lasting], a statement that is given
 // up goes on in the server. The next heartbeat waits for its end.
 func (h *Host) Heartbeats(ctx context.Context) (*Session, error) {
-	return h.take(ctx, h.lanes.beat, false)
+	return h.take(ctx, h.lanes.heartbeat, false)
 }
 
 // Pulse takes a connection for reading variables, which shows that the server is up. While a change

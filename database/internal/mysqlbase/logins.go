@@ -163,7 +163,7 @@ func (h *Host) checkLogin() {
 	}
 	c.running = true
 	h.kept.start(func() {
-		ctx, cancel := Soon(h.kept.life, loginTime)
+		ctx, cancel := Soon(h.kept.lifetime, loginTime)
 		defer cancel()
 		of := h.Find()
 		result := h.testLogin(ctx)

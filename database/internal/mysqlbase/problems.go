@@ -90,13 +90,13 @@ func ReplicaProblems(r map[string]string, word string) []dbstate.Problem {
 	return out
 }
 
-// LogFilters finds databases whose changes aren't logged, in the status of the log. On the writer
+// LogFilters finds databases whose changes aren't logged, in the status of the log. On the primary
 // that is a gap.
-func LogFilters(status map[string]string, writer bool) []dbstate.Problem {
+func LogFilters(status map[string]string, primary bool) []dbstate.Problem {
 	var out []dbstate.Problem
 	for _, name := range []string{"binlog_do_db", "binlog_ignore_db"} {
 		if status[name] != "" {
-			out = append(out, dbstate.Problem{Code: problem.WritesLeftOut, Text: "the binary log filters out writes: " + name + " is " + status[name], Remedy: "remove " + name + " from the server's option file, and restart the server", Breaks: true, Gap: writer})
+			out = append(out, dbstate.Problem{Code: problem.WritesLeftOut, Text: "the binary log filters out writes: " + name + " is " + status[name], Remedy: "remove " + name + " from the server's option file, and restart the server", Breaks: true, Gap: primary})
 		}
 	}
 	return out

@@ -15,25 +15,25 @@ import (
 // standby then loses its place. A change that is known to lose nothing keeps the old incarnation's name.
 
 const (
-	// lifeNote is a file in the data directory: an incarnation, and the earlier one that it continues.
-	lifeNote = "solevip.life"
+	// runIDNote is a file in the data directory: an incarnation, and the earlier one that it continues.
+	runIDNote = "solevip.life"
 	// reconnectTime is how long checks repeat the last result during such a change.
 	reconnectTime = 3 * time.Second
 )
 
 type reconnection struct {
-	mu        sync.Mutex
-	began     time.Time // zero unless one is under way
-	count     int       // of the beginnings and ends
-	last      dbstate.State
-	loaded    bool
-	life, was string // as in the note
+	mu         sync.Mutex
+	began      time.Time // zero unless one is under way
+	count      int       // of the beginnings and ends
+	last       dbstate.State
+	loaded     bool
+	runID, was string // as in the note
 }
 
 // Reconnect runs a change of a replica in the incarnation before. The change returns the incarnation
 // after it, or "" unless it has kept every transaction that the replica had received.
 func (h *Host) Reconnect(before string, change func() (after string, err error)) error {
-	r, was := &h.reconnection, h.Life(before)
+	r, was := &h.reconnection, h.RunID(before)
 	mark := func(began time.Time) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -45,26 +45,26 @@ func (h *Host) Reconnect(before string, change func() (after string, err error))
 	if err != nil || after == "" {
 		return err
 	}
-	if err := confine.WriteNote(filepath.Join(h.o.Data, lifeNote), []byte(after+" "+was)); err != nil {
+	if err := confine.WriteNote(filepath.Join(h.o.Data, runIDNote), []byte(after+" "+was)); err != nil {
 		return err
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.life, r.was = after, was
+	r.runID, r.was = after, was
 	return nil
 }
 
-// Life is the name under which an incarnation is reported.
-func (h *Host) Life(incarnation string) string {
+// RunID is the name under which an incarnation is reported.
+func (h *Host) RunID(incarnation string) string {
 	r := &h.reconnection
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.loaded {
-		text, _ := local.ReadNote(filepath.Join(h.o.Data, lifeNote)) // without it the standby is added again
-		r.life, r.was, _ = strings.Cut(string(text), " ")
+		text, _ := local.ReadNote(filepath.Join(h.o.Data, runIDNote)) // without it the standby is added again
+		r.runID, r.was, _ = strings.Cut(string(text), " ")
 		r.loaded = true
 	}
-	if incarnation == r.life && r.was != "" {
+	if incarnation == r.runID && r.was != "" {
 		return r.was
 	}
 	return incarnation
@@ -78,7 +78,7 @@ func (h *Host) Observe(check func() dbstate.State) dbstate.State {
 	count, began := r.count, r.began
 	r.mu.Unlock()
 	state := check()
-	state.Life = h.Life(state.Life)
+	state.RunID = h.RunID(state.RunID)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	overlaps := r.count != count || time.Since(began) < reconnectTime

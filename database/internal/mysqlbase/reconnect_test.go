@@ -12,9 +12,9 @@ func TestOnlyAChangeThatLosesNothingKeepsTheIncarnation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := &Options{Data: t.TempDir()}
 		h := &Host{o: o}
-		see := func(life, process string) string {
-			state := dbstate.State{Up: true, Life: life, Started: process}
-			return h.Observe(func() dbstate.State { return state }).Life
+		see := func(runID, process string) string {
+			state := dbstate.State{Up: true, RunID: runID, Started: process}
+			return h.Observe(func() dbstate.State { return state }).RunID
 		}
 		see("a", "1")
 		err := h.Reconnect("a", func() (string, error) {

@@ -89,7 +89,7 @@ func (h *Host) reach(ctx context.Context, peer dbstate.Peer, config *mysql.Confi
 	var c Session
 	var err error
 	ended := make(chan struct{})
-	patient, cancel := Soon(h.kept.life, loginTime)
+	patient, cancel := Soon(h.kept.lifetime, loginTime)
 	h.kept.start(func() {
 		defer close(ended)
 		defer cancel()

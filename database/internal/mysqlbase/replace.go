@@ -127,7 +127,7 @@ func (rb *Rebuilder) takeBack(
 	if err := swap.Undo(); err != nil {
 		return err
 	}
-	return cmp.Or(logs.restore(swap), within(func(ctx context.Context) error { return server.Start(ctx, database.Writer) }))
+	return cmp.Or(logs.restore(swap), within(func(ctx context.Context) error { return server.Start(ctx, database.Primary) }))
 }
 
 // keptLogs are the binary logs of the old data, and the folder that has those from outside them, if any.

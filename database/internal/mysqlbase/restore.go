@@ -39,7 +39,7 @@ const gapTable = "solevip.gap"
 // MarkGap implements [database.Seeder].
 func (rb *Rebuilder) MarkGap(ctx context.Context, name string) error {
 	rb.unmarked.Store(true)
-	beat, err := rb.host.LastHeartbeat(ctx)
+	heartbeat, err := rb.host.LastHeartbeat(ctx)
 	if err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func (rb *Rebuilder) MarkGap(ctx context.Context, name string) error {
 	if err := c.Unlogged(ctx); err != nil {
 		return err
 	}
-	write := func() error { return c.Exec(ctx, "REPLACE INTO "+gapTable+" VALUES (1, ?, ?)", name, beat.Number) }
+	write := func() error { return c.Exec(ctx, "REPLACE INTO "+gapTable+" VALUES (1, ?, ?)", name, heartbeat.Number) }
 	if err = write(); Missing(err) {
 		err = cmp.Or(c.Do(ctx, createSchema, "CREATE TABLE IF NOT EXISTS "+gapTable+` (id TINYINT UNSIGNED PRIMARY KEY,
 			name VARCHAR(32) CHARACTER SET ascii NOT NULL, number BIGINT UNSIGNED NOT NULL) ENGINE = InnoDB`), write())
@@ -185,12 +185,12 @@ func (rb *Rebuilder) prove(ctx context.Context, b database.Backup, r Restoring) 
 		return err
 	}
 	var o Origin
-	beat, err1 := rb.host.LastHeartbeat(ctx)
+	heartbeat, err1 := rb.host.LastHeartbeat(ctx)
 	gap, err2 := rb.lastGap(ctx)
 	if err := cmp.Or(err1, err2, b.Describe(ctx, &o)); err != nil {
 		return err
 	}
-	if gap.Name != o.Gap.Name || beat.Number <= o.Gap.Until {
+	if gap.Name != o.Gap.Name || heartbeat.Number <= o.Gap.Until {
 		return fmt.Errorf("%w: it predates a gap in the primary's binary log, a db accept-loss or a db detach, so it may be missing writes", database.ErrTooOld)
 	}
 	return r.Compare(ctx, o)

@@ -142,14 +142,14 @@ func (h *Host) putBackSoon() {
 	}
 	h.room.pending = true
 	h.kept.start(func() {
-		for left := roomLasts; left > 0 && h.kept.life.Err() == nil; {
-			sleep.For(h.kept.life, left)
+		for left := roomLasts; left > 0 && h.kept.lifetime.Err() == nil; {
+			sleep.For(h.kept.lifetime, left)
 			h.room.mu.Lock()
 			left = time.Until(h.room.until)
 			h.room.pending = left > 0
 			h.room.mu.Unlock()
 		}
-		h.putBack(h.kept.life)
+		h.putBack(h.kept.lifetime)
 	})
 }
 

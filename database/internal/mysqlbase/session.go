@@ -229,7 +229,7 @@ func (c *Session) run(ctx context.Context, do func(context.Context) error) error
 	}
 	var err error
 	ended := make(chan struct{})
-	running, abort := context.WithCancel(c.host.kept.life)
+	running, abort := context.WithCancel(c.host.kept.lifetime)
 	c.host.kept.start(func() {
 		defer close(ended)
 		defer abort()
@@ -273,8 +273,8 @@ func (c *Session) giveUp(ended <-chan struct{}, abort func()) {
 
 // killQuery waits for the server's answer however long that takes: a late KILL would end a later statement.
 func (c *Session) killQuery(ended <-chan struct{}) {
-	life := c.host.kept.life
-	ctx, cancel := context.WithTimeout(life, time.Second)
+	lifetime := c.host.kept.lifetime
+	ctx, cancel := context.WithTimeout(lifetime, time.Second)
 	defer cancel()
 	second, err := c.host.take(ctx, c.host.lanes.quick, false)
 	if err != nil {
@@ -284,7 +284,7 @@ func (c *Session) killQuery(ended <-chan struct{}) {
 	select {
 	case <-ended: // perhaps with the server, and the next one uses the number again
 	default:
-		_ = second.Exec(life, fmt.Sprintf("KILL QUERY %d", c.link.id)) // if it fails, the session is gone
+		_ = second.Exec(lifetime, fmt.Sprintf("KILL QUERY %d", c.link.id)) // if it fails, the session is gone
 	}
 }
 
@@ -316,7 +316,7 @@ func (c *Session) Close() {
 		if c.stray != nil {
 			<-c.stray
 		}
-		_, err := c.ExecContext(k.life, "ROLLBACK AND NO CHAIN NO RELEASE") // it also takes a KILL that came too late
+		_, err := c.ExecContext(k.lifetime, "ROLLBACK AND NO CHAIN NO RELEASE") // it also takes a KILL that came too late
 		if k.giveBack(c.link, err == nil && !c.spent); !l.yields {
 			<-l.turns
 		}

@@ -59,12 +59,12 @@ func (h *Host) WriteDropIn(ctx context.Context, p database.Plan, text string) ([
 // Restart is the restart of a server for some settings. Reopen gives it back to its clients, and is
 // nil for a server that stays read-only.
 func (h *Host) Restart(server database.Lifecycle, p database.Plan, names []string, reopen func(context.Context) error) setup.Restart {
-	role := database.Writer
+	role := database.Primary
 	if p.Managed && !p.Data {
 		role = database.Replica
 	}
 	r := setup.Restart{
-		For: names, Stop: h.Stop, Look: server.Look, Runs: func() bool { return h.Find().Runs() },
+		For: names, Stop: h.Stop, Check: server.Check, Runs: func() bool { return h.Find().Runs() },
 		Start: func(ctx context.Context) error {
 			if err := server.Start(ctx, role); err != nil || reopen == nil {
 				return err

@@ -44,7 +44,7 @@ type roster struct {
 // Expect takes what the ledger says.
 func (r *roster) Expect(e dbstate.Expected) {
 	r.expected.Store(&e)
-	if nominee := r.nominee.Load(); nominee != nil && *nominee == e.Partner {
+	if nominee := r.nominee.Load(); nominee != nil && *nominee == e.Standby {
 		r.nominee.CompareAndSwap(nominee, nil)
 	}
 }
@@ -57,19 +57,19 @@ func (r *roster) Expected() *dbstate.Expected {
 // Replacing reports whether several members may acknowledge, because the ledger names no standby.
 func (r *roster) Replacing() bool {
 	e := r.Expected()
-	return e.Partner.Node == "" && len(e.MayAcknowledge) > 0
+	return e.Standby.Node == "" && len(e.MayAcknowledge) > 0
 }
 
 // Rivals returns the standby or nominee, if there is one, and the others that may acknowledge beside it.
 func (r *roster) Rivals() (standby dbstate.Peer, rivals []dbstate.Peer) {
-	standby = *cmp.Or(r.nominee.Load(), &r.Expected().Partner)
+	standby = *cmp.Or(r.nominee.Load(), &r.Expected().Standby)
 	return standby, slices.DeleteFunc(slices.Clone(r.Expected().MayAcknowledge), func(m dbstate.Peer) bool { return m == standby || standby.Node == "" })
 }
 
-// Pair runs a nominee's proof, which must call [Host.ShutOut] if there are rivals.
-func (r *roster) Pair(nominee dbstate.Peer, prove func() error) error {
+// EnableSync runs a nominee's proof, which must call [Host.ShutOut] if there are rivals.
+func (r *roster) EnableSync(nominee dbstate.Peer, prove func() error) error {
 	r.nominee.Store(&nominee)
-	if err := prove(); err != nil || nominee == r.Expected().Partner {
+	if err := prove(); err != nil || nominee == r.Expected().Standby {
 		r.nominee.Store(nil)
 		return err
 	}

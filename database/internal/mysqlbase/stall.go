@@ -118,7 +118,7 @@ func (s *stalls) judge(now time.Time, a Activity, log logSize) dbstate.Stall {
 	case own == nil && !inQueue && failed == dbstate.OnUnknown:
 		return dbstate.Stall{}
 	case queues && First(a.Threads, AwaitsAck) != nil:
-		return dbstate.Stall{On: dbstate.OnPartner, Detail: "no acknowledgement from the synchronous standby"}
+		return dbstate.Stall{On: dbstate.OnStandby, Detail: "no acknowledgement from the synchronous standby"}
 	case a.FullDisk != "" && (queues || lockIn(own["state"]) == "" && failed != dbstate.OnLock):
 		return dbstate.Stall{On: dbstate.OnStorage, Detail: "no free space on the disk of " + a.FullDisk}
 	case queues && large:

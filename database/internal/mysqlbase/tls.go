@@ -35,7 +35,7 @@ func (h *Host) unblockHosts(ctx context.Context) error {
 
 // reachVerified logs in at a member's server once that has shown its pinned certificate.
 func (h *Host) reachVerified(ctx context.Context, peer dbstate.Peer, config *mysql.Config) (*Session, error) {
-	config.AllowFallbackToPlaintext = h.Trust.Secure(h.kept.life, config.TLS, peer.Address)
+	config.AllowFallbackToPlaintext = h.Trust.Secure(h.kept.lifetime, config.TLS, peer.Address)
 	there, err := h.reach(ctx, peer, config.Clone())
 	if Is(err, errHostBlocked) && h.Trust.HasFailed(ctx, peer.Address) &&
 		h.accounts.AskToUnblock(ctx, peer.Address) == nil {
@@ -130,13 +130,13 @@ func (h *Host) receiverTLS(source netip.AddrPort) (t account.TLS, err error) {
 // keep the members' certificates up to date.
 func (h *Host) TrustProblems(status map[string]string) []dbstate.Problem {
 	if h.Trust.Active() && len(h.Expected().Members) > 0 {
-		h.Trust.Refresh(h.kept.life, h.kept.start)
+		h.Trust.Refresh(h.kept.lifetime, h.kept.start)
 	}
 	source := Source(status)
 	if status["last_io_errno"] == ErrnoTLS && h.asksSource.CompareAndSwap(false, true) {
 		h.kept.start(func() { // a fix then comes sooner than the next Follow
 			defer h.asksSource.Store(false)
-			h.Trust.NoteRefusal(h.kept.life, source)
+			h.Trust.NoteRefusal(h.kept.lifetime, source)
 		})
 	}
 	node := h.Trust.NodeAt(source)
@@ -151,7 +151,7 @@ func (h *Host) TrustProblems(status map[string]string) []dbstate.Problem {
 		p.Text += "without cluster.tls the members can't exchange their servers' certificates"
 		p.Remedy = "set cluster.tls, or choose a mode in database.replication_tls"
 	case !known && !h.Trust.WasSilent(node):
-		p = dbstate.Problem{Code: problem.BeingMended, Text: "solevip is fetching the certificate of " + node}
+		p = dbstate.Problem{Code: problem.BeingFixed, Text: "solevip is fetching the certificate of " + node}
 	case !known:
 		p.Text += "that node hasn't reported its server's certificate yet"
 		p.Remedy = "if this persists, let the members reach each other at cluster.copy_port"
@@ -160,10 +160,10 @@ func (h *Host) TrustProblems(status map[string]string) []dbstate.Problem {
 			"; solevip reconnects it when it has no lag"
 		p.Remedy = "wait until the replica is connected and has caught up"
 		if column(status, "seconds_behind_source") == "0" || h.lacksCA(source, want) { // routine, as after an upgrade
-			p = dbstate.Problem{Code: problem.BeingMended, Text: p.Text, Mendable: true}
+			p = dbstate.Problem{Code: problem.BeingFixed, Text: p.Text, Fixable: true}
 		}
 	case h.lacksCA(source, want):
-		p = dbstate.Problem{Code: problem.BeingMended, Mendable: true}
+		p = dbstate.Problem{Code: problem.BeingFixed, Fixable: true}
 		p.Text = "the certificate of " + node + " has changed; solevip gives this replica the new one"
 	case want.Flaw == trust.NoFile:
 		p.Text += "that server runs without a certificate file"

@@ -29,7 +29,7 @@ type Leftover struct {
 func (l *Leftover) Problems(running string, stored func() bool) []dbstate.Problem {
 	switch {
 	case l.due(stored):
-		return []dbstate.Problem{{Code: problem.BeingMended, Mendable: true,
+		return []dbstate.Problem{{Code: problem.BeingFixed, Fixable: true,
 			Text: "sync_relay_log = 1 from an earlier db init slows commits and isn't needed; solevip removes it"}}
 	case running == "1":
 		return []dbstate.Problem{{Code: problem.SlowSetting,
@@ -50,9 +50,9 @@ func (l *Leftover) due(stored func() bool) bool {
 	return !l.done.Load()
 }
 
-// Mend calls remove if [Leftover.Problems] found db init's value. It tries again only if it was
+// Fix calls remove if [Leftover.Problems] found db init's value. It tries again only if it was
 // interrupted: a file that can't be written must not fill the log.
-func (l *Leftover) Mend(ctx context.Context, remove func() error) error {
+func (l *Leftover) Fix(ctx context.Context, remove func() error) error {
 	if !l.found.Load() || l.done.Load() {
 		return nil
 	}

@@ -6,17 +6,17 @@ import (
 	"testing"
 )
 
-func TestOnlyAnInterruptedMendIsRepeated(t *testing.T) {
+func TestOnlyAnInterruptedFixIsRepeated(t *testing.T) {
 	var l Leftover
 	reads := 0
-	mendable := func() bool { return l.Problems("1", func() bool { reads++; return reads == 1 })[0].Mendable }
+	fixable := func() bool { return l.Problems("1", func() bool { reads++; return reads == 1 })[0].Fixable }
 	failing := func() error { return fs.ErrPermission }
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	if !mendable() || l.Mend(ended, failing) == nil || !mendable() {
+	if !fixable() || l.Fix(ended, failing) == nil || !fixable() {
 		t.Error("an interrupted mend isn't repeated")
 	}
-	if l.Mend(t.Context(), failing) == nil || mendable() || l.Mend(t.Context(), failing) != nil {
+	if l.Fix(t.Context(), failing) == nil || fixable() || l.Fix(t.Context(), failing) != nil {
 		t.Error("a failed mend is repeated")
 	}
 	if reads != 1 {

@@ -28,7 +28,7 @@ type Restart struct {
 	Unit unit.Unit
 	// Start starts the server unless it runs, and leaves it as open as it was before the setup.
 	Start func(context.Context) error
-	Look  func(context.Context) dbstate.State
+	Check func(context.Context) dbstate.State
 	Runs  func() bool
 }
 
@@ -73,7 +73,7 @@ func (r Restart) After(p database.Plan, settings []database.Step) []database.Ste
 // settled waits until the server answers or has ended. One that is slow to stop or to start may be
 // well, so it is left alone.
 func (r Restart) settled(ctx context.Context) error {
-	for r.Runs() && !r.Look(ctx).Up {
+	for r.Runs() && !r.Check(ctx).Up {
 		if !sleep.For(ctx, 200*time.Millisecond) {
 			return fmt.Errorf("the database server is not responding, and has not stopped; start it once it has stopped: %w", context.Cause(ctx))
 		}

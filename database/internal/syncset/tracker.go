@@ -123,7 +123,7 @@ func (t *Tracker) whyUnsure(now time.Duration) (unsure string, broken problem.Co
 	const pending = ", and the synchronous standby has not confirmed them"
 	switch u := t.unconfirmed; {
 	case t.lastAcks.Impersonates:
-		return t.lastAcks.Foreign + " acknowledges commits under the synchronous standby's name", problem.Stranger
+		return t.lastAcks.Foreign + " acknowledges commits under the synchronous standby's name", problem.ForeignReplica
 	case u.deadline != 0 && now >= u.deadline:
 		return u.cause + pending, problem.Unconfirmed
 	case u.cause != "" && now >= u.graceEndsAt:

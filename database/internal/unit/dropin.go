@@ -21,8 +21,8 @@ type Parts struct {
 	Start string
 	// Asks says that Start fails while the daemon can't tell the server's role.
 	Asks bool
-	// KillUnclosed says that an orderly stop is only safe after solevip has closed the server.
-	KillUnclosed bool
+	// KillUnlessDemoted says that an orderly stop is only safe after solevip has closed the server.
+	KillUnlessDemoted bool
 }
 
 // Text is the whole drop-in. What it relies on is in systemd.service(5):
@@ -53,7 +53,7 @@ After=solevip.service
 	fmt.Fprintf(&b, "ExecStopPost=+/bin/sh -c 'mkdir -p %s; if [ -e %s ] || systemctl list-jobs --no-legend %s | grep -qw stop; then touch %s; fi'\n",
 		u.Notes, u.stopping(), u.Name, u.stopped())
 	unclosed := "true"
-	if parts.KillUnclosed {
+	if parts.KillUnlessDemoted {
 		unclosed = "kill -9 $$MAINPID"
 	}
 	fmt.Fprintf(&b, `ExecStop=

@@ -20,8 +20,8 @@ type Machine struct {
 	Virtual bool
 }
 
-// Look reads the files below /proc and /sys, from the root.
-func Look(files fs.FS) Machine {
+// Inspect reads the files below /proc and /sys, from the root.
+func Inspect(files fs.FS) Machine {
 	f := folder{files}
 	if f.virtual() {
 		return Machine{Virtual: true}

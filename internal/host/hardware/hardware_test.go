@@ -44,7 +44,7 @@ func TestAMachineIsKnownByItsFirmware(t *testing.T) {
 		{"a cloud's machine without a hypervisor", []string{cpu, iron, vendor, "Amazon EC2", uuid, own}, false, true},
 		{"no files at all", nil, false, false},
 	} {
-		is := Look(files(row.files...))
+		is := Inspect(files(row.files...))
 		if (is.ID != "") != row.known || is.Virtual != row.virtual {
 			t.Errorf("%s: %+v", row.name, is)
 		}
@@ -69,7 +69,7 @@ func TestTheUUIDIsWhatDevicesMaySay(t *testing.T) {
 }
 
 func TestMachinesAreToldApart(t *testing.T) {
-	a, again, b := Look(files(uuid, own)), Look(files(uuid, own, serial, "new")), Look(files(uuid, "5"+own[1:]))
+	a, again, b := Inspect(files(uuid, own)), Inspect(files(uuid, own, serial, "new")), Inspect(files(uuid, "5"+own[1:]))
 	if a != again || a == b {
 		t.Errorf("one machine is %v and then %v; another one is %v", a, again, b)
 	}

@@ -89,7 +89,7 @@ func checkOwner(path string, info fs.FileInfo, as User) error {
 	switch {
 	case !known:
 	case uid != 0 && int(uid) != os.Geteuid() && (!as.named || uid != as.uid):
-		return checkStranger(path, uid)
+		return checkForeignOwner(path, uid)
 	case write && gid != 0 && (!as.named || gid != as.gid):
 		return exposed(path, closeToGroup, "group %s may write to %s (%s)", groupName(gid), path, info.Mode())
 	case write:
@@ -98,8 +98,8 @@ func checkOwner(path string, info fs.FileInfo, as User) error {
 	return nil
 }
 
-// checkStranger refuses what belongs to another user, unless nobody in this container can be that user.
-func checkStranger(path string, uid uint32) error {
+// checkForeignOwner refuses what belongs to another user, unless nobody in this container can be that user.
+func checkForeignOwner(path string, uid uint32) error {
 	switch outside, surely, perhaps := OutsideUser(); {
 	case uid == outside && surely:
 		return nil

@@ -13,9 +13,9 @@ import (
 )
 
 // live is a process that another one takes the place of. The first leaves a child and an open file behind; the second tells what it finds.
-func live(life string) {
+func live(runID string) {
 	dir := os.Getenv("SOLEVIP_TEST_DAEMON")
-	if life == "first" {
+	if runID == "first" {
 		child := exec.Command("sleep", "0.01")
 		detach(child)
 		_, err := syscall.Open("/dev/null", syscall.O_RDONLY, 0) // not marked to be closed
@@ -47,7 +47,7 @@ func live(life string) {
 		time.Sleep(time.Millisecond)
 	}
 	res, err := Run(context.Background(), Command{Path: os.Getenv("SOLEVIP_TEST_PROGRAM"), Env: Env()})
-	fmt.Printf("process %s is %d; children %v; %s%v\n", life, os.Getpid(), children(), res.Output, err)
+	fmt.Printf("process %s is %d; children %v; %s%v\n", runID, os.Getpid(), children(), res.Output, err)
 	os.Exit(0)
 }
 

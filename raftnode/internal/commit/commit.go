@@ -69,7 +69,7 @@ type Committer struct {
 	logLimit *logging.Limiter
 
 	// Beats have their own batcher, so that they never wait behind thousands of takes.
-	beats, commands *proposal.Batcher
+	renewals, commands *proposal.Batcher
 }
 
 // New returns a committer.
@@ -78,7 +78,7 @@ func New(cfg *nodeconf.Config, state *lifecycle.State, p Parts) *Committer {
 		cfg: cfg, state: state, starts: p.Starts, logLimit: logging.NewLimiter(logging.RepeatEvery),
 		engine: p.Engine, machine: p.Machine, store: p.Store, replicas: p.Replicas,
 	}
-	c.beats, c.commands = proposal.NewBatcher(c.Commit, p.Go), proposal.NewBatcher(c.Commit, p.Go)
+	c.renewals, c.commands = proposal.NewBatcher(c.Commit, p.Go), proposal.NewBatcher(c.Commit, p.Go)
 	return c
 }
 
@@ -90,7 +90,7 @@ func (c *Committer) Propose(ctx context.Context, cmd arbiter.Command, command []
 	}
 	batcher := c.commands
 	if wire.Repeatable(cmd) {
-		batcher = c.beats
+		batcher = c.renewals
 	}
 	out, err := batcher.Do(ctx, proposal.Item{Tenant: proposal.Own, Command: command})
 	if err != nil {

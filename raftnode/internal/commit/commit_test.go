@@ -19,14 +19,14 @@ func TestAFollowerDeniesBadBatchesAndCommitsNothing(t *testing.T) {
 		Engine:   engine.New(t.Context(), n.Config, n.State, engine.Parts{}),
 		Replicas: replica.NewChecker(n.Config, n.State, nil, nil, nil),
 	})
-	beat := func(node string) []byte { return arbiter.Encode(arbiter.Beat{Boot: arbiter.Boot{Node: node}}) }
+	renewal := func(node string) []byte { return arbiter.Encode(arbiter.Renew{Boot: arbiter.Boot{Node: node}}) }
 	for name, row := range map[string]struct {
 		commands [][]byte
 		want     wire.Code
 	}{
-		"its own commands":       {[][]byte{beat("b"), beat("b")}, wire.Nothing},
-		"one in another's name":  {[][]byte{beat("b"), beat("c")}, wire.Denied},
-		"one that is no command": {[][]byte{beat("b"), []byte("{")}, wire.Denied},
+		"its own commands":       {[][]byte{renewal("b"), renewal("b")}, wire.Nothing},
+		"one in another's name":  {[][]byte{renewal("b"), renewal("c")}, wire.Denied},
+		"one that is no command": {[][]byte{renewal("b"), []byte("{")}, wire.Denied},
 		"none":                   {nil, wire.Denied},
 	} {
 		body, _ := json.Marshal(row.commands)

@@ -55,7 +55,7 @@ func logOf(ctx context.Context, t *testing.T, size int) (*compactor, *oneWriter)
 	return c, store
 }
 
-func TestBeatsAreAppendedDuringACompaction(t *testing.T) {
+func TestRenewalsAreAppendedDuringACompaction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, store := logOf(t.Context(), t, 50<<10)
 		var wg sync.WaitGroup

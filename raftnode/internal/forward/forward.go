@@ -134,7 +134,7 @@ func (f *Forwarder) repeat(ctx context.Context, repeatable bool, try func(contex
 			return wire.Try{}, f.state.Ended()
 		}
 		leader, valid := f.routes.Leader()
-		t := wire.Try{Reign: valid, Beat: f.cfg.Pace}
+		t := wire.Try{Reign: valid, Heartbeat: f.cfg.Pace}
 		if leader != "" {
 			t.Ask = func(ctx context.Context) (wire.Agreed, error) { return f.attempt(ctx, leader, repeatable, try) }
 		}

@@ -32,16 +32,16 @@ func propose(f *Forwarder, cmd arbiter.Command) (arbiter.Record, error) {
 }
 
 func TestACommandIsResentOnlyWhereThatIsSafe(t *testing.T) {
-	beat, take := arbiter.Beat{Boot: self}, arbiter.Take{Boot: self, Group: "g"}
+	renewal, take := arbiter.Renew{Boot: self}, arbiter.Take{Boot: self, Group: "g"}
 	for name, row := range map[string]struct {
 		cmd                arbiter.Command
 		first              error
 		resent, unanswered bool
 	}{
-		"a beat without an answer":  {beat, meshtest.ErrSilent, true, false},
+		"a beat without an answer":  {renewal, meshtest.ErrSilent, true, false},
 		"a take without an answer":  {take, meshtest.ErrSilent, false, true},
 		"a take that had no effect": {take, reply.Nothing("busy"), true, false},
-		"a beat that is denied":     {beat, reply.Denied("no"), false, false},
+		"a beat that is denied":     {renewal, reply.Denied("no"), false, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var sent atomic.Int32
@@ -69,7 +69,7 @@ func TestAFailedNodeRenewsAndReleasesButAcquiresNothing(t *testing.T) {
 				t.Errorf("%v: %v", cmd, err)
 			}
 		}
-		for _, cmd := range []arbiter.Command{arbiter.Beat{Boot: self}, arbiter.Release{Boot: self, Group: "g"}} {
+		for _, cmd := range []arbiter.Command{arbiter.Renew{Boot: self}, arbiter.Release{Boot: self, Group: "g"}} {
 			if r, err := propose(f, cmd); err != nil || r.Index != 7 {
 				t.Errorf("%v: %+v, %v", cmd, r, err)
 			}

@@ -49,9 +49,9 @@ type Machine struct {
 
 // ledger is the state of one cluster, which is isolated from all others.
 type ledger struct {
-	name   string
-	record arbiter.Record
-	beats  map[string]renewals // by node
+	name    string
+	record  arbiter.Record
+	renewed map[string]renewals // by node
 }
 
 // renewals records when a node's beats were applied. No grant depends on these times.
@@ -71,7 +71,7 @@ func (r renewals) with(at time.Time, ttl time.Duration) renewals {
 func New(o Options) *Machine {
 	return &Machine{
 		opt: o, started: time.Now(),
-		ledgers: map[string]*ledger{proposal.Own: {beats: map[string]renewals{}}},
+		ledgers: map[string]*ledger{proposal.Own: {renewed: map[string]renewals{}}},
 	}
 }
 
@@ -99,7 +99,7 @@ func (m *Machine) Apply(l *raft.Log) any {
 			changed[s] = arbiter.NewBatch(s.record)
 		}
 		batch := changed[s]
-		beat := batch.Beat(c.Actor())
+		renewals := batch.Renewals(c.Actor())
 		err := batch.Apply(c)
 		refusal, refused := errors.AsType[*arbiter.Refusal](err)
 		if err != nil && !refused {
@@ -112,8 +112,8 @@ func (m *Machine) Apply(l *raft.Log) any {
 		} else {
 			inForce = batch.Version()
 		}
-		if node := c.Actor(); batch.Beat(node) != beat {
-			s.beats[node] = s.beats[node].with(at, s.record.Nodes[node].TTL())
+		if node := c.Actor(); batch.Renewals(node) != renewals {
+			s.renewed[node] = s.renewed[node].with(at, s.record.Nodes[node].TTL())
 		}
 		out[i].Refusal = refusal
 	}
@@ -165,7 +165,7 @@ func (m *Machine) timeOf(l *raft.Log) time.Time {
 func (m *Machine) ledger(name string) *ledger {
 	s := m.ledgers[name]
 	if s == nil {
-		s = &ledger{name: name, beats: map[string]renewals{}}
+		s = &ledger{name: name, renewed: map[string]renewals{}}
 		m.ledgers[name] = s
 	}
 	return s
@@ -189,8 +189,8 @@ func (m *Machine) Lease(cluster, node string) (holds bool, since time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	s := m.ledger(cluster)
-	n, beats := s.record.Nodes[node], s.beats[node]
-	return s.record.Involves(n.Boot), beats.with(time.Now(), n.TTL()).since
+	n, renewed := s.record.Nodes[node], s.renewed[node]
+	return s.record.Involves(n.Boot), renewed.with(time.Now(), n.TTL()).since
 }
 
 // HasTenants reports whether another cluster has a ledger here.
@@ -207,9 +207,9 @@ func (m *Machine) HasTenants() bool {
 
 // Tenant is the state of another cluster.
 type Tenant struct {
-	Cluster  string
-	Record   arbiter.Record
-	LastBeat map[string]time.Time // lacks the nodes without an applied beat since the start
+	Cluster     string
+	Record      arbiter.Record
+	LastRenewal map[string]time.Time // lacks the nodes without an applied beat since the start
 }
 
 // Tenants returns the tenants that have a record, sorted by name.
@@ -218,8 +218,8 @@ func (m *Machine) Tenants() (all []Tenant) {
 	defer m.mu.Unlock()
 	for _, name := range m.tenantNames() {
 		t := Tenant{name, m.ledgers[name].record, map[string]time.Time{}}
-		for node, beats := range m.ledgers[name].beats {
-			t.LastBeat[node] = beats.last
+		for node, renewed := range m.ledgers[name].renewed {
+			t.LastRenewal[node] = renewed.last
 		}
 		all = append(all, t)
 	}

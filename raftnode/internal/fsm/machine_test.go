@@ -53,14 +53,14 @@ func (*memSink) Cancel() error { return nil }
 
 func TestTenantsAreIsolated(t *testing.T) {
 	m := newMachine("a", arbiter.Version, openFeed(), failOn(t))
-	register, beat := arbiter.Register{Boot: boot("db1")}, arbiter.Beat{Boot: boot("db1")}
+	register, renewal := arbiter.Register{Boot: boot("db1")}, arbiter.Renew{Boot: boot("db1")}
 	m.Apply(entry(t, 5, in("shop", register)))
-	m.Apply(entry(t, 6, in("bank", register), in("shop", beat), in("shop", beat)))
-	out := m.Apply(entry(t, 7, in("mail", beat), in("shop", beat))).([]proposal.Outcome)
+	m.Apply(entry(t, 6, in("bank", register), in("shop", renewal), in("shop", renewal)))
+	out := m.Apply(entry(t, 7, in("mail", renewal), in("shop", renewal))).([]proposal.Outcome)
 
 	for cluster, want := range map[string]arbiter.Record{
-		"shop":       {Index: 7, Nodes: map[string]arbiter.Node{"db1": {Boot: boot("db1"), Beat: 4}}},
-		"bank":       {Index: 6, Nodes: map[string]arbiter.Node{"db1": {Boot: boot("db1"), Beat: 1}}},
+		"shop":       {Index: 7, Nodes: map[string]arbiter.Node{"db1": {Boot: boot("db1"), Renewals: 4}}},
+		"bank":       {Index: 6, Nodes: map[string]arbiter.Node{"db1": {Boot: boot("db1"), Renewals: 1}}},
 		"mail":       {Index: 7},
 		proposal.Own: {},
 	} {
@@ -160,17 +160,17 @@ func TestATenantUsesNoVersionThatItsArbitersDoNotKnow(t *testing.T) {
 	}
 }
 
-func TestTenantsListsThoseWithARecordAndTheirLastBeats(t *testing.T) {
+func TestTenantsListsThoseWithARecordAndTheirLastRenewals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMachine("a", arbiter.Version, openFeed(), failOn(t))
 		register, then := arbiter.Register{Boot: boot("db1")}, time.Now()
 		m.Apply(entry(t, 1, in("shop", register), in(proposal.Own, register), in("bank", register)))
 		m.Record("only asked for")
 		time.Sleep(time.Second)
-		m.Apply(entry(t, 2, in("shop", arbiter.Beat{Boot: boot("db1")})))
+		m.Apply(entry(t, 2, in("shop", arbiter.Renew{Boot: boot("db1")})))
 		var got []string
 		for _, x := range m.Tenants() {
-			got = append(got, fmt.Sprint(x.Cluster, " ", x.LastBeat["db1"].Sub(then)))
+			got = append(got, fmt.Sprint(x.Cluster, " ", x.LastRenewal["db1"].Sub(then)))
 		}
 		if !slices.Equal(got, []string{"bank 0s", "shop 1s"}) {
 			t.Error(got)

@@ -60,12 +60,12 @@ func TestCommandsThatComeTogetherShareAnEntry(t *testing.T) {
 	})
 }
 
-func TestBeatsThatComeTogetherAreOneEntry(t *testing.T) {
+func TestRenewalsThatComeTogetherAreOneEntry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
 		var sizes []int
 		var wg sync.WaitGroup
-		b := NewBeatBatcher(func(ctx context.Context, items []Item) ([]Outcome, error) {
+		b := NewRenewalBatcher(func(ctx context.Context, items []Item) ([]Outcome, error) {
 			mu.Lock()
 			defer mu.Unlock()
 			sizes = append(sizes, len(items))
@@ -87,9 +87,9 @@ func TestBeatsThatComeTogetherAreOneEntry(t *testing.T) {
 			wg.Wait()
 		}
 		tick(200)
-		tick(maxBeats + 1)
+		tick(maxRenewals + 1)
 		tick(1)
-		if d := cmp.Diff([]int{200, maxBeats, 1, 1}, sizes); d != "" {
+		if d := cmp.Diff([]int{200, maxRenewals, 1, 1}, sizes); d != "" {
 			t.Errorf("sizes of the entries (-want +got):\n%s", d)
 		}
 	})
@@ -99,7 +99,7 @@ func TestABatchLastsUntilItsLastCallerGivesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var wg sync.WaitGroup
 		lost := errors.New("lost")
-		b := NewBeatBatcher(func(ctx context.Context, _ []Item) ([]Outcome, error) {
+		b := NewRenewalBatcher(func(ctx context.Context, _ []Item) ([]Outcome, error) {
 			<-ctx.Done() // the last of them gives up
 			return nil, lost
 		}, wg.Go)

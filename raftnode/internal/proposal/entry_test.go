@@ -11,25 +11,25 @@ import (
 )
 
 var (
-	beat     = arbiter.Beat{Boot: arbiter.Boot{Node: "db1", Kernel: "k", Incarnation: "i"}, Seen: 7}
-	someBeat = arbiter.Encode(beat)
+	renewal     = arbiter.Renew{Boot: arbiter.Boot{Node: "db1", Kernel: "k", Incarnation: "i"}, Seen: 7}
+	someRenewal = arbiter.Encode(renewal)
 )
 
 // All releases must read both layouts: they are on disks, and mixed during a rolling upgrade.
 const (
-	beatJSON     = `{"kind":"beat","body":{"boot":{"node":"db1","kernel":"k","incarnation":"i"},"seen":7}}`
-	compactEntry = `[{"command":` + beatJSON + `},{"space":"shop","command":` + beatJSON + `}]`
-	entryInLines = "[\n" + `{"space":"","command":` + beatJSON + "},\n" + `{"space":"shop","command":` + beatJSON + `}]`
+	renewalJSON  = `{"kind":"beat","body":{"boot":{"node":"db1","kernel":"k","incarnation":"i"},"seen":7}}`
+	compactEntry = `[{"command":` + renewalJSON + `},{"space":"shop","command":` + renewalJSON + `}]`
+	entryInLines = "[\n" + `{"space":"","command":` + renewalJSON + "},\n" + `{"space":"shop","command":` + renewalJSON + `}]`
 )
 
 func TestTheEntryFormatIsStable(t *testing.T) {
-	want := []Item{{Own, someBeat}, {"shop", someBeat}}
+	want := []Item{{Own, someRenewal}, {"shop", someRenewal}}
 	if got, err := EncodeEntry(want...); string(got) != entryInLines {
 		t.Errorf("written as %s, %v", got, err)
 	}
 	for _, entry := range []string{compactEntry, entryInLines} {
 		items, commands := asParsed(t, []byte(entry))
-		if !cmp.Equal(items, want) || !cmp.Equal(commands, []arbiter.Command{beat, beat}) {
+		if !cmp.Equal(items, want) || !cmp.Equal(commands, []arbiter.Command{renewal, renewal}) {
 			t.Errorf("%s is read as %s, %v", entry, items, commands)
 		}
 	}
@@ -37,11 +37,11 @@ func TestTheEntryFormatIsStable(t *testing.T) {
 
 func TestAnEntryIsReadWholeOrNotAtAll(t *testing.T) {
 	for name, rest := range map[string]string{
-		"an unknown field":   `{"urgent":true,"command":` + beatJSON + `}]`,
+		"an unknown field":   `{"urgent":true,"command":` + renewalJSON + `}]`,
 		"an unknown command": `{"command":{"kind":"teleport","body":{}}}]`,
 		"cut short":          `{"command":`,
 	} {
-		if _, commands, err := DecodeEntry([]byte(`[{"command":` + beatJSON + `},` + rest)); err == nil || commands != nil {
+		if _, commands, err := DecodeEntry([]byte(`[{"command":` + renewalJSON + `},` + rest)); err == nil || commands != nil {
 			t.Errorf("%s: %v, %v", name, commands, err)
 		}
 	}
@@ -60,21 +60,21 @@ func asParsed(t *testing.T, entry []byte) ([]Item, []arbiter.Command) {
 }
 
 func FuzzEntryIsSplitAsItIsParsed(f *testing.F) {
-	entry, _ := EncodeEntry(Item{Tenant: Own, Command: someBeat}, Item{Tenant: "c1", Command: someBeat})
+	entry, _ := EncodeEntry(Item{Tenant: Own, Command: someRenewal}, Item{Tenant: "c1", Command: someRenewal})
 	if len(splitEntry(entry)) != 2 {
 		f.Fatalf("%q can't be split", entry)
 	}
 	f.Add(entry)
-	f.Add([]byte("[\n" + `{"space":"a","command":` + string(someBeat) + `,"space":"b"}]`))
-	f.Add([]byte("[\n" + `{"space":"a","command":` + string(someBeat) + "},\n]"))
+	f.Add([]byte("[\n" + `{"space":"a","command":` + string(someRenewal) + `,"space":"b"}]`))
+	f.Add([]byte("[\n" + `{"space":"a","command":` + string(someRenewal) + "},\n]"))
 	f.Fuzz(func(t *testing.T, entry []byte) { asParsed(t, entry) })
 }
 
 func FuzzACommandStaysWithItsTenant(f *testing.F) {
-	f.Add(someBeat)
+	f.Add(someRenewal)
 	f.Add([]byte(`{"kind":"beat","body":` + strings.Repeat("[", 9999) + strings.Repeat("]", 9999) + `,"body":{}}`))
 	f.Add([]byte("{\"kind\":\"beat\",\n\"body\":{}}"))
-	f.Add([]byte(string(someBeat) + "},\n" + `{"space":"other","command":` + string(someBeat)))
+	f.Add([]byte(string(someRenewal) + "},\n" + `{"space":"other","command":` + string(someRenewal)))
 	f.Fuzz(func(t *testing.T, command []byte) {
 		want, err := arbiter.Decode(command)
 		if err != nil {

@@ -71,7 +71,7 @@ func TestOnlyAMajorityEndsADispute(t *testing.T) {
 		c.Dispute(1, "b/1")
 		c.Check(t.Context(), []raft.ServerID{"a/1", "b/1", "c/1"}, answers)
 		got := result{errors.Is(state.Ended(), ErrDiverged), c.Permits(arbiter.Take{}) != nil, c.Outvoted("b/1")}
-		if err := c.Permits(arbiter.Beat{}); got != want || err != nil {
+		if err := c.Permits(arbiter.Renew{}); got != want || err != nil {
 			t.Errorf("got %+v, want %+v; a beat: %v", got, want, err)
 		}
 	}

@@ -16,7 +16,7 @@ func TestTheCacheKeepsTenantsAndIndexesApart(t *testing.T) {
 			body, _ := c.AgreedBody(tenant, wire.Agreed{Record: record(index, tenant), Refusal: &arbiter.Refusal{}})
 			raw, _ := json.Marshal(body)
 			var got wire.Agreed
-			if err := json.Unmarshal(raw, &got); err != nil || got.Record.Nodes[tenant].Beat != index || got.Refusal == nil {
+			if err := json.Unmarshal(raw, &got); err != nil || got.Record.Nodes[tenant].Renewals != index || got.Refusal == nil {
 				t.Errorf("record %d of %s is sent as %s", index, tenant, raw)
 			}
 		}

@@ -43,7 +43,7 @@ func writerTo(c net.Conn) *Writer {
 }
 
 func record(index uint64, node string) arbiter.Record {
-	return arbiter.Record{Index: index, Nodes: map[string]arbiter.Node{node: {Beat: index}}}
+	return arbiter.Record{Index: index, Nodes: map[string]arbiter.Node{node: {Renewals: index}}}
 }
 
 // formOf says how a reply carries its record.

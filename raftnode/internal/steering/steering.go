@@ -164,7 +164,7 @@ func (s *Steerer) rank(node string) int {
 		if g.Holder.Node == node {
 			return rankHolder
 		}
-		if g.Data.Partner == node || g.Data.Known() && r.Nodes[node].WhyUnfit(name) != "" { // that one may be about to stop
+		if g.Data.Standby == node || g.Data.Known() && r.Nodes[node].WhyIneligible(name) != "" { // that one may be about to stop
 			rank = rankStandby
 		}
 	}

@@ -32,7 +32,7 @@ func TestManyTenantsChangeTheirLeaderOnlyForAQuickDisk(t *testing.T) {
 func TestArbitersLeadFirstAndHoldersLast(t *testing.T) {
 	cfg := &nodeconf.Config{Peers: []nodeconf.Peer{{Name: "holder"}, {Name: "a-standby"}, {Name: "idle"}, {Name: "witness", Arbiter: true}}}
 	s := New(cfg, nil, Parts{Record: func() arbiter.Record {
-		return arbiter.Record{Groups: map[string]arbiter.Group{"g": {Holder: arbiter.Boot{Node: "holder"}, Data: arbiter.Data{Partner: "a-standby"}}}}
+		return arbiter.Record{Groups: map[string]arbiter.Group{"g": {Holder: arbiter.Boot{Node: "holder"}, Data: arbiter.Data{Standby: "a-standby"}}}}
 	}})
 	if got := slices.SortedFunc(slices.Values(cfg.Names()), s.byRank); !slices.Equal(got, []string{"witness", "idle", "a-standby", "holder"}) {
 		t.Error(got)

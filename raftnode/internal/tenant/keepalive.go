@@ -70,22 +70,22 @@ func (s *session) canWait(r arbiter.Record) bool {
 	if !pending && !busy && !manyNodes {
 		return false
 	}
-	if !wire.OnlyBeatsBetween(sent, r) {
+	if !wire.OnlyRenewalsBetween(sent, r) {
 		return false
 	}
-	var ownBeat, otherBeat, holderBeat bool
+	var ownRenewal, otherRenewal, holderRenewal bool
 	for name, n := range r.Nodes {
-		if n.Beat != sent.Nodes[name].Beat {
-			ownBeat = ownBeat || name == s.caller.Node
-			otherBeat = otherBeat || name != s.caller.Node
-			holderBeat = holderBeat || !busy && r.Involves(n.Boot)
+		if n.Renewals != sent.Nodes[name].Renewals {
+			ownRenewal = ownRenewal || name == s.caller.Node
+			otherRenewal = otherRenewal || name != s.caller.Node
+			holderRenewal = holderRenewal || !busy && r.Involves(n.Boot)
 		}
 	}
-	if ownBeat {
+	if ownRenewal {
 		// If the node has no request pending, the beat came from a clone of it.
-		return pending && (busy || !otherBeat)
+		return pending && (busy || !otherRenewal)
 	}
-	if holderBeat {
+	if holderRenewal {
 		return false // the wait before a failover starts when the node sees this beat
 	}
 	return busy || manyNodes

@@ -40,21 +40,21 @@ type relay struct {
 	load    *loadMonitor
 	self    string
 
-	inFlight                      atomic.Int64 // all requests except beats
-	overloadBeats, overloadOthers atomic.Int64 // see [maxOverloadRelays]
+	inFlight                         atomic.Int64 // all requests except beats
+	overloadRenewals, overloadOthers atomic.Int64 // see [maxOverloadRelays]
 }
 
 // preventsFence reports whether a node may be fenced, or reset by its watchdog, unless its request
 // is served.
 func (r *relay) preventsFence(req *request) bool {
-	return req.isRelease() || req.isBeat() && r.backend.Record(req.item.Tenant).Nodes[req.node].Watchdog.Armed()
+	return req.isRelease() || req.isRenewal() && r.backend.Record(req.item.Tenant).Nodes[req.node].Watchdog.Armed()
 }
 
 // reserveDuringOverload takes one of the [maxOverloadRelays] slots for a request.
 func (r *relay) reserveDuringOverload(req *request) (release func(), _ error) {
 	count := &r.overloadOthers
-	if req.isBeat() {
-		count = &r.overloadBeats
+	if req.isRenewal() {
+		count = &r.overloadRenewals
 	}
 	release = func() { count.Add(-1) }
 	if count.Add(1) > maxOverloadRelays {
@@ -75,7 +75,7 @@ func (r *relay) send(ctx context.Context, leader string, req *request, pending i
 	}
 	// All nodes share one connection to the leader, which must keep room for beats and small
 	// tenants.
-	if !req.isBeat() {
+	if !req.isRenewal() {
 		defer r.inFlight.Add(-1)
 		if all := r.inFlight.Add(1); all > wire.MaxPending*3/4 || all > wire.MaxPending/2 && pending > smallTenantPending {
 			return wire.Agreed{}, reply.Nothing("%s is busy", r.self)

@@ -74,9 +74,9 @@ func TestTheFormatOfARelayedRequestIsStable(t *testing.T) {
 	}
 }
 
-func TestOtherRequestsTakeNoRelaySlotsFromBeats(t *testing.T) {
+func TestOtherRequestsTakeNoRelaySlotsFromRenewals(t *testing.T) {
 	var r relay
-	for _, req := range []*request{{command: arbiter.Take{}}, {command: arbiter.Beat{}}} {
+	for _, req := range []*request{{command: arbiter.Take{}}, {command: arbiter.Renew{}}} {
 		var release func()
 		var err error
 		for range maxOverloadRelays {

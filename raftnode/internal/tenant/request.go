@@ -47,8 +47,8 @@ func (r *request) from() Caller { return Caller{Tenant: r.item.Tenant, Node: r.n
 
 func (r *request) isRead() bool { return r.command == nil }
 
-func (r *request) isBeat() bool {
-	_, is := r.command.(arbiter.Beat)
+func (r *request) isRenewal() bool {
+	_, is := r.command.(arbiter.Renew)
 	return is
 }
 

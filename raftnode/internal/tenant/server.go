@@ -65,8 +65,8 @@ type Server struct {
 
 	// With few nodes, beats and other commands have a batcher each, so beats never queue behind
 	// bulk commands. With many nodes, all requests are served in rounds.
-	beats, commands *proposal.Batcher
-	rounds          *rounds
+	renewals, commands *proposal.Batcher
+	rounds             *rounds
 }
 
 // NewServer returns a server whose goroutines end with ctx.
@@ -75,7 +75,7 @@ func NewServer(ctx context.Context, backend Backend, o Options) *Server {
 	s.readers = newWorkerPool((*Conn).readRequests, o.Start, s.load.poolPause)
 	s.broadcaster = newBroadcaster(ctx, backend, &s.load, o)
 	s.relay = relay{backend: backend, load: &s.load, self: o.Self}
-	s.beats = proposal.NewBeatBatcher(backend.Commit, o.Start)
+	s.renewals = proposal.NewRenewalBatcher(backend.Commit, o.Start)
 	s.commands = proposal.NewBatcher(backend.Commit, o.Start)
 	s.rounds = newRounds(ctx, backend, &s.load, o)
 	return s
@@ -167,8 +167,8 @@ func (s *Server) serveAsLeader(ctx context.Context, r *request) (wire.Agreed, er
 		return s.rounds.do(ctx, r)
 	case r.isRead():
 		return s.backend.Read(ctx, r.item.Tenant)
-	case r.isBeat():
-		batcher = s.beats
+	case r.isRenewal():
+		batcher = s.renewals
 	}
 	out, err := batcher.Do(ctx, r.item)
 	return out.Agreed, errors.Join(err, out.Err)

@@ -107,7 +107,7 @@ func (s *session) serveAsFollower(ctx context.Context, leader string, r *request
 	}
 	s.server.broadcaster.pushRecordsTo(s)
 	got, err := relay.send(ctx, leader, r, s.replies.Pending())
-	if err == nil && r.isBeat() && (depends || s.server.LoadLevel() < wire.Overloaded) {
+	if err == nil && r.isRenewal() && (depends || s.server.LoadLevel() < wire.Overloaded) {
 		s.relayedUntil.Store(new(r.arrived.Add(max(got.Record.Nodes[r.node].TTL(), wire.ComeBack))))
 	}
 	return got, err

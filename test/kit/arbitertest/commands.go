@@ -43,7 +43,7 @@ func (c *Commands) For(node string, r arbiter.Record) arbiter.Command {
 		return c.register(node, r)
 	}
 	if f, ok := c.proved(self, r); ok && c.one(3) {
-		return arbiter.Revive{Boot: c.boot(self), Target: f.Target, On: c.one(2), Method: f.Method, Group: f.Group, Epoch: f.Epoch, At: 11}
+		return arbiter.ReportPowerOn{Boot: c.boot(self), Target: f.Target, On: c.one(2), Method: f.Method, Group: f.Group, Epoch: f.Epoch, At: 11}
 	}
 	if left := r.LeftTo(self, map[string]string{"mysql": "", "nfs": ""}); len(left) > 0 && c.one(2) {
 		return arbiter.Succeed{Boot: c.boot(self), Groups: left}
@@ -59,23 +59,23 @@ func (c *Commands) For(node string, r arbiter.Record) arbiter.Command {
 	}
 	switch c.Rand.IntN(15) {
 	case 0, 1, 2:
-		beat := arbiter.Beat{
-			Boot: c.boot(self), Seen: c.number(r.Nodes[node].Beat), Down: pick(c.Rand, []string{"", "mysql"}),
-			Unfit: c.words(r, "mysql\tthe check is bad\n"), Machine: c.machine(node, r), Servers: c.servers(r),
+		renewal := arbiter.Renew{
+			Boot: c.boot(self), Seen: c.number(r.Nodes[node].Renewals), Down: pick(c.Rand, []string{"", "mysql"}),
+			Ineligible: c.words(r, "mysql\tthe check is bad\n"), Machine: c.machine(node, r), Servers: c.servers(r),
 		}
-		if r.KnowsProbes() && beat.Unfit != "" {
-			beat.Probes = arbiter.Probes(map[string]arbiter.Probe{"mysql": arbiter.Stray})
+		if r.KnowsProbes() && renewal.Ineligible != "" {
+			renewal.Probes = arbiter.Probes(map[string]arbiter.Probe{"mysql": arbiter.Stray})
 		}
-		if r.KnowsHeirs() && beat.Down != "" {
-			beat.Heirs = arbiter.HeirsNamed(c.target(self, r).Node)
+		if r.KnowsSuccessors() && renewal.Down != "" {
+			renewal.Successors = arbiter.SuccessorsNamed(c.target(self, r).Node)
 		}
-		if r.KnowsFailback() && beat.Unfit == "" {
-			beat.Ranks = arbiter.Ranks(map[string]arbiter.Rank{"mysql": {Priority: uint8(beat.Seen)}})
+		if r.KnowsFailback() && renewal.Ineligible == "" {
+			renewal.Ranks = arbiter.Ranks(map[string]arbiter.Rank{"mysql": {Priority: uint8(renewal.Seen)}})
 		}
-		if r.KnowsPlatforms() && beat.Down == "" {
-			beat.Platform = arbiter.Virtual
+		if r.KnowsPlatforms() && renewal.Down == "" {
+			renewal.Platform = arbiter.Virtual
 		}
-		return beat
+		return renewal
 	case 3, 4:
 		return c.take(self, r)
 	case 5:
@@ -98,7 +98,7 @@ func (c *Commands) For(node string, r arbiter.Record) arbiter.Command {
 		}
 		group := pick(c.Rand, c.Groups)
 		g := r.Groups[group]
-		return arbiter.Assign{Group: group, Boot: self, Epoch: c.number(g.Epoch), Seen: c.number(r.Nodes[node].Beat), Addresses: c.addresses(group)}
+		return arbiter.Assign{Group: group, Boot: self, Epoch: c.number(g.Epoch), Seen: c.number(r.Nodes[node].Renewals), Addresses: c.addresses(group)}
 	}
 	return c.rare(node, r)
 }
@@ -108,7 +108,7 @@ func (c *Commands) arm(self arbiter.Boot, r arbiter.Record) arbiter.Command {
 	hard := arbiter.Watchdog{Device: "iTCO_wdt", TimeoutMS: 1000, Hard: true}
 	soft := arbiter.Watchdog{Device: "Software Watchdog", TimeoutMS: 2000}
 	w := pick(c.Rand, []arbiter.Watchdog{hard, hard, hard, soft, {}, {TimeoutMS: -1}})
-	return arbiter.Arm{Boot: c.boot(self), Seen: c.number(r.Nodes[self.Node].Beat), Watchdog: w}
+	return arbiter.Arm{Boot: c.boot(self), Seen: c.number(r.Nodes[self.Node].Renewals), Watchdog: w}
 }
 
 // one says yes once in n.
@@ -135,7 +135,7 @@ func (c *Commands) register(node string, r arbiter.Record) arbiter.Command {
 		Node: node, Kernel: fmt.Sprintf("kernel-%d-%s", c.Rand.IntN(3), node), Incarnation: fmt.Sprintf("incarnation-%d-%s.7", c.Rand.IntN(2), node),
 	}
 	reg := arbiter.Register{
-		Boot: b, Seen: c.number(r.Nodes[node].Beat), Shared: pick(c.Rand, []string{"", "detail all\nledger.ttl 3s\n"}), Manual: c.one(4),
+		Boot: b, Seen: c.number(r.Nodes[node].Renewals), Shared: pick(c.Rand, []string{"", "detail all\nledger.ttl 3s\n"}), Manual: c.one(4),
 		Knows: arbiter.Version, Nodes: c.Nodes, Machine: c.machine(node, r),
 	}
 	reg.UUID = reg.Machine
@@ -167,9 +167,9 @@ func (c *Commands) take(self arbiter.Boot, r arbiter.Record) arbiter.Command {
 		}
 	}
 	if c.Databases && r.AtLeast(withData) {
-		t.Life = c.life()
+		t.RunID = c.runID()
 	}
-	t.Seen.Beat, t.Seen.Epoch = c.number(t.Seen.Beat), c.number(t.Seen.Epoch)
+	t.Seen.Renewals, t.Seen.Epoch = c.number(t.Seen.Renewals), c.number(t.Seen.Epoch)
 	return t
 }
 
@@ -234,12 +234,12 @@ func (c *Commands) clear(self arbiter.Boot, r arbiter.Record) arbiter.Command {
 	group := c.contested(self, r)
 	evidence := pick(c.Rand, []arbiter.Evidence{arbiter.PowerOffVerified, arbiter.PowerOffVerified, arbiter.WatchdogAssumed, arbiter.Expired, arbiter.Released})
 	suspect := c.target(self, r)
-	if g := r.Groups[group]; g.Promise.Heirs != "" {
+	if g := r.Groups[group]; g.Promise.Successors != "" {
 		suspect, evidence = g.Suspect, arbiter.NewBoot
 	}
 	return arbiter.Clear{
 		Group: group, Boot: self, Epoch: c.number(r.Groups[group].Epoch), Suspect: suspect, Evidence: evidence, Method: "ipmi", At: 5,
-		Seen: c.number(r.Nodes[suspect.Node].Beat), Restore: c.restores(r),
+		Seen: c.number(r.Nodes[suspect.Node].Renewals), Restore: c.restores(r),
 	}
 }
 
@@ -248,7 +248,7 @@ func (c *Commands) intent(self arbiter.Boot, r arbiter.Record) arbiter.Command {
 	i := arbiter.Intent{Group: group, Boot: self, Epoch: c.number(r.Groups[group].Epoch), Suspect: r.Groups[group].Suspect, At: 3}
 	i.Restore = c.restores(r)
 	if f, open := r.OpenFence(i.Suspect.Node); open && c.one(2) {
-		i.Rival = arbiter.Rival{Boot: f.By, Beat: c.number(r.Nodes[f.By.Node].Beat)}
+		i.Rival = arbiter.Rival{Boot: f.By, Renewals: c.number(r.Nodes[f.By.Node].Renewals)}
 	}
 	return i
 }
@@ -294,9 +294,9 @@ func (c *Commands) rare(node string, r arbiter.Record) arbiter.Command {
 	}
 	target := pick(c.Rand, c.Nodes)
 	if c.one(4) {
-		o := arbiter.Order{Boot: c.boot(r.Nodes[node].Boot), Target: r.Nodes[target].Boot, Seen: c.number(r.Nodes[target].Beat), Force: c.one(3), Operator: "ops", Reason: "smoke", At: 9}
+		o := arbiter.Order{Boot: c.boot(r.Nodes[node].Boot), Target: r.Nodes[target].Boot, Seen: c.number(r.Nodes[target].Renewals), Force: c.one(3), Operator: "ops", Reason: "smoke", At: 9}
 		if f, open := r.OpenFence(target); open && c.one(2) {
-			o.Rival = arbiter.Rival{Boot: f.By, Beat: c.number(r.Nodes[f.By.Node].Beat)}
+			o.Rival = arbiter.Rival{Boot: f.By, Renewals: c.number(r.Nodes[f.By.Node].Renewals)}
 		}
 		return o
 	}
@@ -316,7 +316,7 @@ func (c *Commands) rare(node string, r arbiter.Record) arbiter.Command {
 		return arbiter.SetDrain{Node: node, Target: target, Seen: c.number(r.Nodes[target].Drain.Serial), State: state}
 	}
 	if c.one(6) && r.AtLeast(2) {
-		return arbiter.Standby{Node: node, Target: target, On: r.Nodes[target].Standby == "", Operator: "ops", Reason: "disks"}
+		return arbiter.OutOfService{Node: node, Target: target, On: r.Nodes[target].OutOfService == "", Operator: "ops", Reason: "disks"}
 	}
 	if c.one(3) {
 		device := pick(c.Rand, []string{"ipmi", "pdu"})
@@ -330,5 +330,5 @@ func (c *Commands) rare(node string, r arbiter.Record) arbiter.Command {
 	if s := r.Groups[group].Suspect; !s.IsZero() && c.one(2) {
 		boot = s
 	}
-	return arbiter.Attest{Node: node, Target: boot, Seen: c.number(r.Nodes[boot.Node].Beat), Operator: "ops", Reason: "unplugged it", At: 9}
+	return arbiter.Attest{Node: node, Target: boot, Seen: c.number(r.Nodes[boot.Node].Renewals), Operator: "ops", Reason: "unplugged it", At: 9}
 }

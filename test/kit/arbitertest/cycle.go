@@ -18,17 +18,17 @@ func (c *Commands) cycle(self arbiter.Boot, r arbiter.Record) arbiter.Command {
 	suspect, stranded := r.StrandedBy(node)
 	switch {
 	case open && c.one(3):
-		return arbiter.Witness{Boot: self, Target: f.Target, Seen: c.number(pick(c.Rand, []uint64{n.Beat, n.Cycle.Last})), Method: "ipmi", At: 14}
+		return arbiter.Witness{Boot: self, Target: f.Target, Seen: c.number(pick(c.Rand, []uint64{n.Renewals, n.Cycle.Last})), Method: "ipmi", At: 14}
 	case n.Cycle.Owed && c.one(2):
 		end := pick(c.Rand, []arbiter.CycleEnd{arbiter.CycleOn, arbiter.CycleUntouched, arbiter.CycleAbandoned})
-		rival := arbiter.Rival{Boot: f.By, Beat: c.number(r.Nodes[f.By.Node].Beat)}
+		rival := arbiter.Rival{Boot: f.By, Renewals: c.number(r.Nodes[f.By.Node].Renewals)}
 		return arbiter.Cycled{Boot: c.boot(self), Target: node, Seen: c.number(n.Cycle.Serial), End: end, Rival: rival, At: 15}
 	case stranded:
 		return arbiter.Cycle{Boot: c.boot(self), Target: n.Boot, Suspect: suspect, Seen: c.number(n.Cycle.Serial), At: 16}
 	case r.Groups[c.Groups[0]].Holder == self && c.one(12):
 		return c.register(self.Node, r)
 	case c.one(30):
-		return arbiter.Witness{Boot: c.boot(self), Target: n.Boot, Seen: c.number(n.Beat), Method: "ipmi", At: 14}
+		return arbiter.Witness{Boot: c.boot(self), Target: n.Boot, Seen: c.number(n.Renewals), Method: "ipmi", At: 14}
 	}
 	return nil
 }
@@ -64,16 +64,16 @@ func cycles(t *testing.T, ledgers map[string]Ledger) {
 	w := newTwin(t, ledgers)
 	a, b, c := Boot("a"), Boot("b"), Boot("c")
 	register := func(boot arbiter.Boot) {
-		w.must(arbiter.Register{Boot: boot, Seen: w.record.Nodes[boot.Node].Beat, Knows: arbiter.Version, Nodes: Nodes})
+		w.must(arbiter.Register{Boot: boot, Seen: w.record.Nodes[boot.Node].Renewals, Knows: arbiter.Version, Nodes: Nodes})
 	}
 	take := func(boot arbiter.Boot, group string) arbiter.Take {
-		return arbiter.Take{Group: group, Boot: boot, Protection: arbiter.ProtectFence, Addresses: "address-of-" + group, Life: "l1", Seen: arbiter.See(w.record, group)}
+		return arbiter.Take{Group: group, Boot: boot, Protection: arbiter.ProtectFence, Addresses: "address-of-" + group, RunID: "l1", Seen: arbiter.See(w.record, group)}
 	}
 	serial := func() uint64 { return w.record.Nodes["a"].Cycle.Serial }
 	for _, boot := range []arbiter.Boot{a, b, c} {
 		register(boot)
 	}
-	w.must(arbiter.Entrust{Node: "c", Group: "mysql", To: "a", Operator: "ops", Reason: "it was filled"})
+	w.must(arbiter.AcceptLoss{Node: "c", Group: "mysql", To: "a", Operator: "ops", Reason: "it was filled"})
 	w.must(take(a, "mysql"))
 	back, again := a, a
 	back.Kernel, again.Kernel = "second-kernel", "third-kernel"
@@ -88,7 +88,7 @@ func cycles(t *testing.T, ledgers map[string]Ledger) {
 	w.refused(arbiter.Busy, take(back, "nfs"))
 	w.refused(arbiter.NotYours, arbiter.Cycled{Boot: b, Target: "a", Seen: serial(), End: arbiter.CycleAbandoned})
 	w.refused(arbiter.Stale, arbiter.Witness{Boot: c, Target: back})
-	w.must(arbiter.Witness{Boot: c, Target: back, Seen: w.record.Nodes["a"].Beat, Method: "ipmi"})
+	w.must(arbiter.Witness{Boot: c, Target: back, Seen: w.record.Nodes["a"].Renewals, Method: "ipmi"})
 	w.must(arbiter.Cycled{Boot: b, Target: "a", Seen: serial(), End: arbiter.CycleOn})
 	register(again)
 	w.must(take(again, "mysql"))

@@ -37,7 +37,7 @@ type Load struct {
 
 // The pace of the load: fast enough to meet every fault, slow enough for porcupine to decide.
 const (
-	beatEvery    = 120 * time.Millisecond
+	renewEvery   = 120 * time.Millisecond
 	commandEvery = 70 * time.Millisecond
 	opLimit      = 4 * time.Second
 	judgeLimit   = 60 * time.Second
@@ -101,7 +101,7 @@ type history struct {
 	mu          sync.Mutex
 	ops         []porcupine.Operation
 	denied      []porcupine.Operation // without effect, as the backend says
-	beats       map[string][]granted
+	renewals    map[string][]granted
 	plain       []granted // writes without a ledger; the writer's until it has ended
 }
 
@@ -144,7 +144,7 @@ func (h *history) record(node string, c arbiter.Command, out output, call, back 
 	defer h.mu.Unlock()
 	in := input{node: node, command: c, number: len(h.ops)}
 	op := porcupine.Operation{ClientId: clientOf[node], Input: in, Call: int64(call), Output: out, Return: int64(back)}
-	_, beat := c.(arbiter.Beat)
+	_, renewal := c.(arbiter.Renew)
 	switch _, registration := c.(arbiter.Register); {
 	case out.unknown && c == nil:
 		return // a read without an answer says nothing
@@ -153,7 +153,7 @@ func (h *history) record(node string, c arbiter.Command, out output, call, back 
 		return // nor does what certainly had no effect
 	case out.unknown:
 		op.Return = math.MaxInt64 // it may be carried out any time from now on
-	case h.repeats && (beat || registration):
+	case h.repeats && (renewal || registration):
 		again := op
 		in.maybe = true
 		again.ClientId, again.Input, again.Output = op.ClientId+1, in, output{}
@@ -162,11 +162,11 @@ func (h *history) record(node string, c arbiter.Command, out output, call, back 
 		}
 	}
 	h.ops = append(h.ops, op)
-	if beat && out.err == nil {
-		if h.beats == nil {
-			h.beats = map[string][]granted{}
+	if renewal && out.err == nil {
+		if h.renewals == nil {
+			h.renewals = map[string][]granted{}
 		}
-		h.beats[node] = append(h.beats[node], granted{call, back})
+		h.renewals[node] = append(h.renewals[node], granted{call, back})
 	}
 }
 
@@ -177,21 +177,21 @@ func (h *history) writer(ctx context.Context, write func(context.Context) error)
 		if write(ctx) == nil {
 			h.plain = append(h.plain, granted{sent, time.Since(h.began)})
 		}
-		sleep.For(ctx, beatEvery)
+		sleep.For(ctx, renewEvery)
 	}
 }
 
 // beater beats as a daemon does, and registers again when it was declared dead or replaced.
 func (h *history) beater(ctx context.Context, l Ledger, node string) {
 	boot := Boot(node)
-	for life := 1; ctx.Err() == nil; {
-		r, err := h.do(ctx, l, node, arbiter.Beat{Boot: boot})
+	for runID := 1; ctx.Err() == nil; {
+		r, err := h.do(ctx, l, node, arbiter.Renew{Boot: boot})
 		if code := arbiter.RefusedAs(err); code == arbiter.Unregistered || code == arbiter.FencedBoot {
-			boot = arbiter.Boot{Node: node, Kernel: fmt.Sprintf("kernel-%d-%s", life, node), Incarnation: "incarnation-0-" + node}
-			h.do(ctx, l, node, arbiter.Register{Boot: boot, Seen: r.Nodes[node].Beat})
-			life++
+			boot = arbiter.Boot{Node: node, Kernel: fmt.Sprintf("kernel-%d-%s", runID, node), Incarnation: "incarnation-0-" + node}
+			h.do(ctx, l, node, arbiter.Register{Boot: boot, Seen: r.Nodes[node].Renewals})
+			runID++
 		}
-		sleep.For(ctx, beatEvery)
+		sleep.For(ctx, renewEvery)
 	}
 }
 
@@ -323,9 +323,9 @@ func (h *history) grants(t *testing.T, ttl time.Duration) {
 		limit = max(ttl, 2*lag)
 		t.Logf("%d plain writes, the next one known at the latest %v after one was sent", len(h.plain), lag.Round(time.Millisecond))
 	}
-	for node, beats := range h.beats {
-		worst, at := longest(beats)
-		t.Logf("%s: %d beats, the next one known at the latest %v after one was sent, at %v", node, len(beats), worst.Round(time.Millisecond), at.Round(time.Millisecond))
+	for node, renewals := range h.renewals {
+		worst, at := longest(renewals)
+		t.Logf("%s: %d beats, the next one known at the latest %v after one was sent, at %v", node, len(renewals), worst.Round(time.Millisecond), at.Round(time.Millisecond))
 		if worst > limit {
 			t.Errorf("%s: a grant of %v ran out: the next beat was known %v after the last was sent", node, ttl, worst)
 		}

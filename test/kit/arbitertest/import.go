@@ -33,7 +33,7 @@ func Export(seal string, groups int) arbiter.Record {
 		Maintenance: arbiter.Maintenance{Serial: 2}, History: arbiter.HistoryOf(arbiter.Change{To: "a", Epoch: 7}),
 	}
 	for _, name := range Nodes {
-		r.Nodes[name] = arbiter.Node{Boot: Boot(name), Beat: 100, Knows: arbiter.Version, Shared: "ledger.ttl 3s\n"}
+		r.Nodes[name] = arbiter.Node{Boot: Boot(name), Renewals: 100, Knows: arbiter.Version, Shared: "ledger.ttl 3s\n"}
 	}
 	for i := range groups {
 		r.Groups[fmt.Sprint("group-", i)] = arbiter.Group{
@@ -57,7 +57,7 @@ func later(c arbiter.Import, era uint64) arbiter.Import {
 func (w *twin) registerAll() {
 	w.t.Helper()
 	for _, name := range Nodes {
-		w.must(arbiter.Register{Boot: Boot(name), Seen: w.record.Nodes[name].Beat, Knows: arbiter.Version, Nodes: Nodes})
+		w.must(arbiter.Register{Boot: Boot(name), Seen: w.record.Nodes[name].Renewals, Knows: arbiter.Version, Nodes: Nodes})
 	}
 }
 
@@ -74,7 +74,7 @@ func moves(t *testing.T, ledgers map[string]Ledger) {
 	w.refused(arbiter.InUse, later(importOf("c", "backup", backup), 2))
 	first := later(importOf("b", "first", Export("seal-1", 130)), 2)
 	w.must(first)
-	w.refused(arbiter.Unregistered, arbiter.Beat{Boot: a})
+	w.refused(arbiter.Unregistered, arbiter.Renew{Boot: a})
 	w.registerAll()
 	epoch := w.record.Groups["group-0"].Epoch
 	w.must(arbiter.Release{Group: "group-0", Boot: a, Epoch: epoch})
@@ -86,7 +86,7 @@ func moves(t *testing.T, ledgers map[string]Ledger) {
 	w.must(arbiter.Seal{Node: "c", ID: "seal-3", Operator: "ops"})
 	w.must(arbiter.Seal{Node: "a", ID: "seal-4", Operator: "ops"})
 	export := w.record
-	w.must(arbiter.Beat{Boot: b})
+	w.must(arbiter.Renew{Boot: b})
 	w.refused(arbiter.Sealed, arbiter.Take{Group: "new", Boot: b, Protection: arbiter.ProtectFence, Addresses: "10.1.0.0"})
 	w.must(arbiter.Release{Group: "group-1", Boot: a, Epoch: epoch})
 	w.read()

@@ -13,13 +13,13 @@ func brokenPromise(was, is arbiter.Record, c arbiter.Command) string {
 	for name, g := range is.Groups {
 		before, d := was.Groups[name], g.Data
 		switch {
-		case d.IsDetached() && (d.Partner != "" || !g.Holder.IsZero() && g.Holder.Node != d.Writer):
+		case d.IsDetached() && (d.Standby != "" || !g.Holder.IsZero() && g.Holder.Node != d.Primary):
 			return "a detached database has a partner, or another holder than its writer"
-		case d.IsDetached() && before.Data.IsDetached() && d.Writer != before.Data.Writer:
+		case d.IsDetached() && before.Data.IsDetached() && d.Primary != before.Data.Primary:
 			return "a detached database has another writer"
-		case d.Partner != "" && d.IsOrdinary(d.Partner):
+		case d.Standby != "" && d.IsOrdinary(d.Standby):
 			return "an ordinary server is the partner"
-		case d.Partner != "" && d.CopyOf(d.Partner) == "":
+		case d.Standby != "" && d.CopyOf(d.Standby) == "":
 			return "a copy that isn't trusted is the partner"
 		case d.GivenUp == before.Data.GivenUp && d.Serial == before.Data.Serial && d.Heartbeat.Epoch < before.Data.Heartbeat.Epoch:
 			return "a heartbeat was forgotten"
@@ -66,19 +66,19 @@ func TestDetachAndCycleKeepTheirPromises(t *testing.T) {
 	if broken != "" {
 		t.Fatal(broken)
 	}
-	for _, kind := range []string{"Detach", "Pair", "Trust", "Witness", "Cycle", "Cycled"} {
+	for _, kind := range []string{"Detach", "AddStandby", "Trust", "Witness", "Cycle", "Cycled"} {
 		if n := did["arbiter."+kind]; n < 20 {
 			t.Errorf("%s was agreed only %d times", kind, n)
 		}
 	}
 }
 
-func TestADetachThatKeepsThePartnerIsCaught(t *testing.T) {
+func TestADetachThatKeepsTheStandbyIsCaught(t *testing.T) {
 	broken, _ := firstBroken(func(r arbiter.Record, c arbiter.Command) (arbiter.Record, error) {
 		next, err := arbiter.Apply(r, c)
 		if detach, is := c.(arbiter.Detach); is && err == nil {
 			g := next.Groups[detach.Group]
-			g.Data.Partner = r.Groups[detach.Group].Data.Partner
+			g.Data.Standby = r.Groups[detach.Group].Data.Standby
 			next.Groups[detach.Group] = g
 		}
 		return next, err

@@ -17,7 +17,7 @@ func published(t *testing.T, ledgers map[string]Ledger) {
 		w.must(arbiter.Register{Boot: Boot(node), Knows: arbiter.Version, Nodes: Nodes})
 	}
 	for _, node := range Nodes { // the answer shows each node that the version is in force
-		w.must(arbiter.Beat{Boot: Boot(node)})
+		w.must(arbiter.Renew{Boot: Boot(node)})
 	}
 	long := strings.Repeat("ü", 140)
 	for epoch := range uint64(20) {

@@ -40,7 +40,7 @@ func Run(t *testing.T, world World, open Open) {
 		{"one of two imports and a take wins", importsRace},
 		{"watch", watches},
 		{"one of many takers wins", takers},
-		{"beats of all nodes at once", beats},
+		{"beats of all nodes at once", renewals},
 		{"one after the other", func(t *testing.T, ledgers map[string]Ledger) {
 			Concurrent(t, ledgers, Load{Seed: 1}, func() { time.Sleep(1500 * time.Millisecond) })
 		}},
@@ -125,14 +125,14 @@ func newTwin(t *testing.T, ledgers map[string]Ledger) *twin {
 func takeOver(t *testing.T, ledgers map[string]Ledger) {
 	w := newTwin(t, ledgers)
 	a, b, c := Boot("a"), Boot("b"), Boot("c")
-	w.refused(arbiter.Unregistered, arbiter.Beat{Boot: a})
+	w.refused(arbiter.Unregistered, arbiter.Renew{Boot: a})
 	for _, boot := range []arbiter.Boot{a, b, c} {
 		w.must(arbiter.Register{Boot: boot})
 	}
 	w.must(arbiter.Take{Group: "mysql", Boot: a, Protection: arbiter.ProtectFence})
 	w.refused(arbiter.Stale, arbiter.Take{Group: "mysql", Boot: b, Protection: arbiter.ProtectFence})
 	seen := arbiter.See(w.record, "mysql")
-	w.must(arbiter.Beat{Boot: a})
+	w.must(arbiter.Renew{Boot: a})
 	w.refused(arbiter.Stale, arbiter.Take{Group: "mysql", Boot: b, Protection: arbiter.ProtectFence, Seen: seen})
 	w.must(arbiter.Take{Group: "mysql", Boot: b, Protection: arbiter.ProtectFence, Seen: arbiter.See(w.record, "mysql")})
 	w.refused(arbiter.NotYours, arbiter.Clear{Group: "mysql", Boot: b, Epoch: 2, Suspect: a, Evidence: arbiter.PowerOffVerified})
@@ -142,15 +142,15 @@ func takeOver(t *testing.T, ledgers map[string]Ledger) {
 	w.must(arbiter.Report{Boot: b, Target: a, Group: "mysql", Epoch: 2, Method: "ipmi", Outcome: "unknown"})
 	w.must(arbiter.Intent{Group: "mysql", Boot: b, Epoch: 2, Suspect: a})
 	w.must(arbiter.Clear{Group: "mysql", Boot: b, Epoch: 2, Suspect: a, Evidence: arbiter.PowerOffVerified, Method: "ipmi"})
-	w.refused(arbiter.FencedBoot, arbiter.Beat{Boot: a})
+	w.refused(arbiter.FencedBoot, arbiter.Renew{Boot: a})
 	watchdogs(w)
 	again := arbiter.Boot{Node: "a", Kernel: "kernel-1-a", Incarnation: "incarnation-1-a"}
-	w.must(arbiter.Register{Boot: again, Seen: w.record.Nodes["a"].Beat})
+	w.must(arbiter.Register{Boot: again, Seen: w.record.Nodes["a"].Renewals})
 	w.must(arbiter.Move{Node: "c", Group: "mysql", Epoch: 2, To: "a"})
 	w.must(arbiter.Release{Group: "mysql", Boot: b, Epoch: 2})
 	w.must(arbiter.Take{Group: "mysql", Boot: again, Protection: arbiter.ProtectFence, Seen: arbiter.See(w.record, "mysql")})
 	w.must(arbiter.Release{Group: "mysql", Boot: again, Epoch: 3, Dirty: true})
-	w.must(arbiter.Attest{Node: "c", Target: again, Seen: w.record.Nodes["a"].Beat, Operator: "ops", Reason: "unplugged it"})
+	w.must(arbiter.Attest{Node: "c", Target: again, Seen: w.record.Nodes["a"].Renewals, Operator: "ops", Reason: "unplugged it"})
 	w.read()
 }
 
@@ -160,11 +160,11 @@ func watchdogs(w *twin) {
 	b, c := Boot("b"), Boot("c")
 	accept := arbiter.AcceptOf(arbiter.Released, arbiter.NewBoot, arbiter.PowerOffVerified, arbiter.WatchdogAssumed)
 	arm := func(code arbiter.Code, dog arbiter.Watchdog, back uint64) {
-		w.refused(code, arbiter.Arm{Boot: c, Seen: w.record.Nodes["c"].Beat - back, Watchdog: dog})
+		w.refused(code, arbiter.Arm{Boot: c, Seen: w.record.Nodes["c"].Renewals - back, Watchdog: dog})
 	}
 	hard := arbiter.Watchdog{Device: "iTCO_wdt", TimeoutMS: 1000, Hard: true}
 	clear := func(code arbiter.Code, back uint64) {
-		w.refused(code, arbiter.Clear{Group: "nfs", Boot: b, Epoch: 2, Suspect: c, Evidence: arbiter.WatchdogAssumed, Seen: w.record.Nodes["c"].Beat - back})
+		w.refused(code, arbiter.Clear{Group: "nfs", Boot: b, Epoch: 2, Suspect: c, Evidence: arbiter.WatchdogAssumed, Seen: w.record.Nodes["c"].Renewals - back})
 	}
 	w.must(arbiter.Take{Group: "nfs", Boot: c, Protection: arbiter.ProtectFence, Accept: accept})
 	w.must(arbiter.Take{Group: "nfs", Boot: b, Protection: arbiter.ProtectFence, Accept: accept, Seen: arbiter.See(w.record, "nfs")})
@@ -178,8 +178,8 @@ func watchdogs(w *twin) {
 	arm("", hard, 0)
 	clear(arbiter.Stale, 1)
 	clear("", 0)
-	w.refused(arbiter.FencedBoot, arbiter.Beat{Boot: c})
-	w.must(arbiter.Register{Boot: arbiter.Boot{Node: "c", Kernel: "kernel-1-c", Incarnation: "incarnation-1-c"}, Seen: w.record.Nodes["c"].Beat})
+	w.refused(arbiter.FencedBoot, arbiter.Renew{Boot: c})
+	w.must(arbiter.Register{Boot: arbiter.Boot{Node: "c", Kernel: "kernel-1-c", Incarnation: "incarnation-1-c"}, Seen: w.record.Nodes["c"].Renewals})
 }
 
 // randomCommands is a long life with every command, right and wrong.
@@ -189,8 +189,8 @@ func randomCommands(t *testing.T, ledgers map[string]Ledger) {
 	did := map[string]int{}
 	missing := func() []string {
 		return slices.DeleteFunc([]string{
-			"Register", "Beat", "Take", "Release", "Clear", "Intent", "Report", "Attest", "Move", "Identify", "Order",
-			"Unfence", "Maintain", "Revive", "Arm", "Standby", "SetDrain", "Owe",
+			"Register", "Renew", "Take", "Release", "Clear", "Intent", "Report", "Attest", "Move", "Identify", "Order",
+			"Unfence", "Maintain", "ReportPowerOn", "Arm", "OutOfService", "SetDrain", "Owe",
 		}, func(kind string) bool { return did["arbiter."+kind+" "] > 0 })
 	}
 	for i := 0; i < steps || i < 3*steps && len(missing()) > 0; i++ { // a rare command may need more steps
@@ -239,7 +239,7 @@ func manyGroups(t *testing.T, ledgers map[string]Ledger) {
 	for i := range groups {
 		w.must(arbiter.Take{Group: fmt.Sprintf("group-%03d", i), Boot: a, Protection: arbiter.ProtectLease})
 	}
-	w.must(arbiter.Attest{Node: "b", Target: a, Seen: w.record.Nodes["a"].Beat, Operator: "ops", Reason: "unplugged it"})
+	w.must(arbiter.Attest{Node: "b", Target: a, Seen: w.record.Nodes["a"].Renewals, Operator: "ops", Reason: "unplugged it"})
 	for name, g := range w.record.Groups {
 		if !g.Holder.IsZero() || g.Evidence != arbiter.OperatorAttested {
 			t.Errorf("%s: %+v", name, g)
@@ -255,7 +255,7 @@ func watches(t *testing.T, ledgers map[string]Ledger) {
 	defer cancel()
 	var wg sync.WaitGroup
 	reached := make(chan string, len(ledgers))
-	const beats = 40
+	const renewals = 40
 	for name, l := range ledgers {
 		watch := l.Watch(ctx)
 		wg.Go(func() {
@@ -268,10 +268,10 @@ func watches(t *testing.T, ledgers map[string]Ledger) {
 				if n > 0 && r.Index <= last.Index {
 					t.Errorf("%s watched index %d after %d", name, r.Index, last.Index)
 				}
-				if r.Nodes["a"].Beat < last.Nodes["a"].Beat {
-					t.Errorf("%s watched beat %d after %d", name, r.Nodes["a"].Beat, last.Nodes["a"].Beat)
+				if r.Nodes["a"].Renewals < last.Nodes["a"].Renewals {
+					t.Errorf("%s watched beat %d after %d", name, r.Nodes["a"].Renewals, last.Nodes["a"].Renewals)
 				}
-				if last = r; r.Nodes["a"].Beat == beats+1 {
+				if last = r; r.Nodes["a"].Renewals == renewals+1 {
 					reached <- name
 				}
 			}
@@ -279,8 +279,8 @@ func watches(t *testing.T, ledgers map[string]Ledger) {
 	}
 	slow := ledgers["b"].Watch(ctx) // not read until the end
 	w.must(arbiter.Register{Boot: Boot("a")})
-	for range beats {
-		w.must(arbiter.Beat{Boot: Boot("a")})
+	for range renewals {
+		w.must(arbiter.Renew{Boot: Boot("a")})
 	}
 	limit := time.After(patience)
 	for range ledgers {
@@ -292,12 +292,12 @@ func watches(t *testing.T, ledgers map[string]Ledger) {
 	}
 	// A node serves its watchers one by one. A new watch begins only when it has served them all.
 	for name, l := range ledgers {
-		if r := <-l.Watch(ctx); r.Nodes["a"].Beat != beats+1 {
-			t.Errorf("a late watcher at %s gets beat %d, want %d", name, r.Nodes["a"].Beat, beats+1)
+		if r := <-l.Watch(ctx); r.Nodes["a"].Renewals != renewals+1 {
+			t.Errorf("a late watcher at %s gets beat %d, want %d", name, r.Nodes["a"].Renewals, renewals+1)
 		}
 	}
-	if r := <-slow; r.Nodes["a"].Beat != beats+1 {
-		t.Errorf("a slow reader gets beat %d first, want the newest, %d", r.Nodes["a"].Beat, beats+1)
+	if r := <-slow; r.Nodes["a"].Renewals != renewals+1 {
+		t.Errorf("a slow reader gets beat %d first, want the newest, %d", r.Nodes["a"].Renewals, renewals+1)
 	}
 	cancel()
 	wg.Wait() // every channel is closed
@@ -360,22 +360,22 @@ func race(t *testing.T, ledgers map[string]Ledger, command func(node string) arb
 	return codes
 }
 
-// beats of all nodes at once are all counted.
-func beats(t *testing.T, ledgers map[string]Ledger) {
+// renewals of all nodes at once are all counted.
+func renewals(t *testing.T, ledgers map[string]Ledger) {
 	w := newTwin(t, ledgers)
 	for _, n := range Nodes {
 		w.must(arbiter.Register{Boot: Boot(n)})
 	}
 	const rounds = 20
 	for range rounds {
-		race(t, ledgers, func(node string) arbiter.Command { return arbiter.Beat{Boot: Boot(node)} })
+		race(t, ledgers, func(node string) arbiter.Command { return arbiter.Renew{Boot: Boot(node)} })
 	}
 	r, err := ledgers["b"].Read(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, n := range Nodes {
-		if got := r.Nodes[n].Beat; got < rounds+1 {
+		if got := r.Nodes[n].Renewals; got < rounds+1 {
 			t.Errorf("%s beat %d times, and %d are in the ledger", n, rounds, got-1)
 		}
 	}

@@ -201,6 +201,6 @@ func (c *cluster) refusesWrites(m *member, when string) {
 }
 
 func (c *cluster) isReadOnly(m *member, when string) {
-	c.require(!c.look(m).Writable, "%s %s is reported as writable", when, m)
+	c.require(!c.inspect(m).Writable, "%s %s is reported as writable", when, m)
 	c.refusesWrites(m, when)
 }

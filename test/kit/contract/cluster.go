@@ -33,7 +33,7 @@ type cluster struct {
 	ledger           rowLedger
 
 	// These belong to the promise that is being checked.
-	life       context.Context
+	lifetime   context.Context
 	background sync.WaitGroup
 }
 
@@ -53,7 +53,7 @@ type violation struct{ error }
 
 func (c *cluster) check(p Promise) (err error) {
 	var end context.CancelFunc
-	c.life, end = context.WithCancel(context.Background())
+	c.lifetime, end = context.WithCancel(context.Background())
 	defer func() {
 		end()
 		c.background.Wait()
@@ -77,7 +77,7 @@ func (c *cluster) check(p Promise) (err error) {
 
 func (c *cluster) setUp() {
 	c.primary, c.standby = c.add(), c.add()
-	c.start(c.primary, database.Writer)
+	c.start(c.primary, database.Primary)
 	c.promote(c.primary, false)
 	c.protect()
 }
@@ -99,7 +99,7 @@ func (c *cluster) has(t Trait) bool { return c.subject.Traits[t] != "" }
 
 // within returns a context that ends after a time, or with the check.
 func (c *cluster) within(limit time.Duration) context.Context {
-	ctx, cancel := context.WithTimeout(c.life, limit)
+	ctx, cancel := context.WithTimeout(c.lifetime, limit)
 	context.AfterFunc(ctx, cancel)
 	return ctx
 }
@@ -130,20 +130,20 @@ func (c *cluster) await(what string, condition func() (holds bool, found any)) {
 // awaitState returns the first state of a running server that meets a condition.
 func (c *cluster) awaitState(m *member, what string, meets func(dbstate.State) bool) (s dbstate.State) {
 	c.await(m.name+" "+what, func() (bool, any) {
-		s = m.Look(c.life)
+		s = m.Check(c.lifetime)
 		return s.Up && meets(s), s
 	})
 	return s
 }
 
-// look returns a state that the server had the time to report completely.
-func (c *cluster) look(m *member) dbstate.State {
-	return c.awaitState(m, "answers", func(s dbstate.State) bool { return s.Life != "" && s.Copy != "" })
+// inspect returns a state that the server had the time to report completely.
+func (c *cluster) inspect(m *member) dbstate.State {
+	return c.awaitState(m, "answers", func(s dbstate.State) bool { return s.RunID != "" && s.Copy != "" })
 }
 
 func (c *cluster) awaitGone(m *member) (s dbstate.State) {
 	c.await(m.name+" is reported as gone", func() (bool, any) {
-		s = m.Look(c.life)
+		s = m.Check(c.lifetime)
 		return !s.Up && s.Process == dbstate.ProcessGone, s
 	})
 	return s
@@ -156,7 +156,7 @@ type call struct {
 }
 
 func (c *cluster) begin(do func(ctx context.Context) error) *call {
-	b, ctx := &call{done: make(chan struct{})}, c.life
+	b, ctx := &call{done: make(chan struct{})}, c.lifetime
 	c.background.Go(func() {
 		defer close(b.done)
 		b.err = do(ctx)

@@ -18,7 +18,7 @@ import (
 func errantTransactions(c *cluster) {
 	m := c.primary
 	c.cutStandby()
-	c.unpair()
+	c.disableSync()
 	row := c.write(m)
 	c.ledger.giveUp(row)
 	c.promote(c.standby, false)
@@ -27,13 +27,13 @@ func errantTransactions(c *cluster) {
 
 	refuses := func(when string) {
 		err := m.Follow(c.ctx(), c.route(m), true)
-		extra, is := errors.AsType[*database.Extra](err)
+		extra, is := errors.AsType[*database.Errant](err)
 		c.require(is, "%s, Follow with an errant transaction returns %v", when, err)
 		c.require(strings.Contains(extra.Rows.Reveal(), strconv.Itoa(row)), "the errant row is not shown: %v", extra)
-		public := fmt.Sprintf("%v %+v %+v", err, *extra, c.look(m))
+		public := fmt.Sprintf("%v %+v %+v", err, *extra, c.inspect(m))
 		c.require(!strings.Contains(public, strconv.Itoa(row)), "everybody can read the errant row: %s", public)
 		c.require(c.hasRow(m, row), "%s, Follow has removed an acknowledged row", when)
-		c.require(!c.look(m).Connected, "%s, a server with an errant transaction replicates", when)
+		c.require(!c.inspect(m).Connected, "%s, a server with an errant transaction replicates", when)
 		c.isReadOnly(m, "after a Follow that failed")
 	}
 	refuses("at first")
@@ -46,8 +46,8 @@ func errantTransactions(c *cluster) {
 func replace(c *cluster) {
 	m := c.standby
 	c.cutStandby()
-	c.unpair()
-	old, id := c.rows(m), c.look(m).Copy
+	c.disableSync()
+	old, id := c.rows(m), c.inspect(m).Copy
 	clients := c.load(c.primary)
 	earlier := c.ledger.all()
 	stream := c.copyOfPrimary()
@@ -56,7 +56,7 @@ func replace(c *cluster) {
 	for _, length := range []int{0, len(stream) / 2} {
 		err := m.Replace(c.ctx(), bytes.NewReader(stream[:length]))
 		c.require(err != nil, "Replace accepts %d of %d bytes", length, len(stream))
-		c.require(c.look(m).Copy == id && slices.Equal(c.rows(m), old), "a Replace that failed has changed the data")
+		c.require(c.inspect(m).Copy == id && slices.Equal(c.rows(m), old), "a Replace that failed has changed the data")
 		c.isReadOnly(m, "after a Replace that failed")
 	}
 	c.require(c.primary.Replace(c.ctx(), bytes.NewReader(stream)) != nil, "Replace overwrites a writable server")
@@ -85,7 +85,7 @@ func detach(c *cluster) {
 	}
 	c.catchesUp(c.standby)
 	c.isReadOnly(c.standby, "after Detach")
-	c.require(!c.look(c.primary).Waits && !c.look(c.standby).Acknowledges, "replication is synchronous after Detach")
+	c.require(!c.inspect(c.primary).Waits && !c.inspect(c.standby).Acknowledges, "replication is synchronous after Detach")
 }
 
 func (c *cluster) detach(m *member) error {

@@ -35,7 +35,7 @@ func cutOffMember(c *cluster) {
 		if crashes {
 			c.crash(c.primary)
 		} else {
-			c.must(c.primary, "a patient Close", c.primary.Close(c.ctx(), true))
+			c.must(c.primary, "a patient Demote", c.primary.Demote(c.ctx(), true))
 		}
 		c.failOver()
 		c.load(c.primary).stop()
@@ -55,7 +55,7 @@ func cutOffMember(c *cluster) {
 func (c *cluster) followsOrRefuses(m *member, row int, fork string) {
 	for range 2 {
 		err := m.Follow(c.ctx(), c.route(m), false)
-		extra, is := errors.AsType[*database.Extra](err)
+		extra, is := errors.AsType[*database.Errant](err)
 		if !is {
 			c.must(m, "Follow", err)
 			c.require(!c.hasRow(m, row), "Follow accepts %s with a row that the primary has given up", m)

@@ -8,7 +8,7 @@ import (
 	"github.com/solevip/solevip/database"
 )
 
-// The promises about Drain, Close and Reopen.
+// The promises about Drain, Close and UndoDemote.
 
 func drainRefusesWrites(c *cluster) {
 	m := c.primary
@@ -17,10 +17,10 @@ func drainRefusesWrites(c *cluster) {
 		c.must(m, "Drain", m.Drain(c.ctx()))
 		c.refusesWrites(m, "after Drain")
 	}
-	c.must(m, "Reopen", m.Reopen(c.ctx()))
+	c.must(m, "UndoDemote", m.UndoDemote(c.ctx()))
 	clients.more(10)
 	clients.stop()
-	c.require(c.look(m).Waits, "after Drain and Reopen commits don't wait for the standby")
+	c.require(c.inspect(m).Waits, "after Drain and UndoDemote commits don't wait for the standby")
 }
 
 // unfinished waits until the primary lists the work of so many sessions.
@@ -49,7 +49,7 @@ func drainWaits(c *cluster) {
 	c.must(m, "a commit during Drain", open.Exec(c.ctx(), "COMMIT"))
 	c.ledger.acknowledge(row)
 	c.must(m, "Drain", c.result(drain, "Drain"))
-	c.must(m, "Reopen", m.Reopen(c.ctx()))
+	c.must(m, "UndoDemote", m.UndoDemote(c.ctx()))
 }
 
 // cancelledClose has a commit wait, for which a Close that is not cancelled would kill the server.
@@ -57,12 +57,12 @@ func cancelledClose(c *cluster) {
 	m := c.primary
 	c.cutStandby()
 	_, commits := c.waitingWrites(1)
-	cancelled, cancel := context.WithCancel(c.life)
+	cancelled, cancel := context.WithCancel(c.lifetime)
 	cancel()
-	c.require(m.Close(cancelled, false) != nil, "a cancelled Close succeeds although a commit waits")
-	c.require(m.Close(c.within(time.Second), true) != nil, "a patient Close succeeds although a commit waits")
-	c.keepsWaiting("after a cancelled and a patient Close, the waiting commit", commits...)
-	c.must(m, "Reopen", m.Reopen(c.ctx()))
+	c.require(m.Demote(cancelled, false) != nil, "a cancelled Demote succeeds although a commit waits")
+	c.require(m.Demote(c.within(time.Second), true) != nil, "a patient Demote succeeds although a commit waits")
+	c.keepsWaiting("after a cancelled and a patient Demote, the waiting commit", commits...)
+	c.must(m, "UndoDemote", m.UndoDemote(c.ctx()))
 	c.rejoin()
 	c.succeed(commits)
 }
@@ -73,16 +73,16 @@ func patientClose(c *cluster) {
 	blocker := c.transaction(m, row)
 	running := c.beginWrite(m, row)
 	c.unfinished(2)
-	c.require(m.Close(c.within(2*time.Second), true) != nil, "a patient Close succeeds although a write is running")
-	c.must(m, "Reopen", m.Reopen(c.ctx()))
+	c.require(m.Demote(c.within(2*time.Second), true) != nil, "a patient Demote succeeds although a write is running")
+	c.must(m, "UndoDemote", m.UndoDemote(c.ctx()))
 	c.write(m)
 
-	closing := c.begin(func(context.Context) error { return m.Close(c.ctx(), true) })
-	c.keepsWaiting("the running write, or the patient Close,", running, closing)
+	closing := c.begin(func(context.Context) error { return m.Demote(c.ctx(), true) })
+	c.keepsWaiting("the running write, or the patient Demote,", running, closing)
 	_ = blocker.Exec(c.ctx(), "ROLLBACK") // Close may end the session before the reply
-	c.must(m, "a write that began before a patient Close", c.result(running, "the write"))
-	c.must(m, "a patient Close", c.result(closing, "Close"))
-	c.refusesWrites(m, "after a patient Close")
+	c.must(m, "a write that began before a patient Demote", c.result(running, "the write"))
+	c.must(m, "a patient Demote", c.result(closing, "Demote"))
+	c.refusesWrites(m, "after a patient Demote")
 	c.failOver()
 }
 
@@ -91,40 +91,40 @@ func closeEndsTransactions(c *cluster) {
 	open := c.transaction(m, row)
 	running := c.beginWrite(m, row)
 	c.unfinished(2)
-	c.must(m, "Close", m.Close(c.ctx(), false))
-	c.require(open.Exec(c.ctx(), "COMMIT") != nil, "a transaction commits after Close")
+	c.must(m, "Demote", m.Demote(c.ctx(), false))
+	c.require(open.Exec(c.ctx(), "COMMIT") != nil, "a transaction commits after Demote")
 	_ = c.result(running, "a running write") // if it was acknowledged, the standby must have it
 	c.failOver()
 }
 
-func reopenUndoesClose(c *cluster) {
+func undoDemoteMakesWritable(c *cluster) {
 	m := c.primary
 	clients := c.load(m)
 	for range 2 {
-		c.must(m, "Close", m.Close(c.ctx(), false))
-		c.refusesWrites(m, "after Close")
+		c.must(m, "Demote", m.Demote(c.ctx(), false))
+		c.refusesWrites(m, "after Demote")
 	}
 	if c.has(CloseShutsDown) {
 		c.awaitGone(m)
-		c.require(m.Reopen(c.ctx()) != nil, "Reopen succeeds on a server that has ended")
+		c.require(m.UndoDemote(c.ctx()) != nil, "UndoDemote succeeds on a server that has ended")
 	} else {
-		c.must(m, "Reopen", m.Reopen(c.ctx()))
+		c.must(m, "UndoDemote", m.UndoDemote(c.ctx()))
 		clients.more(10)
-		c.require(c.look(m).Waits, "after Close and Reopen commits don't wait for the standby")
-		c.must(m, "Close", m.Close(c.ctx(), false))
+		c.require(c.inspect(m).Waits, "after Demote and UndoDemote commits don't wait for the standby")
+		c.must(m, "Demote", m.Demote(c.ctx(), false))
 	}
 	clients.stop()
 	c.failOver()
 	c.rejoin()
-	c.require(m.Reopen(c.ctx()) != nil, "Reopen succeeds on a replica")
-	c.isReadOnly(m, "after Follow and Reopen")
+	c.require(m.UndoDemote(c.ctx()) != nil, "UndoDemote succeeds on a replica")
+	c.isReadOnly(m, "after Follow and UndoDemote")
 }
 
 // closeAcknowledgesNothing also requires that the former primary rejoins without those commits.
 func closeAcknowledgesNothing(c *cluster) {
 	c.cutStandby()
 	rows, commits := c.waitingWrites(4)
-	c.must(c.primary, "Close", c.primary.Close(c.within(time.Minute), false))
+	c.must(c.primary, "Demote", c.primary.Demote(c.within(time.Minute), false))
 	c.fail(commits)
 	c.awaitGone(c.primary)
 	c.failOver()

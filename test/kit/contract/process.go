@@ -12,8 +12,8 @@ import (
 
 // startIsReadOnly crashes a writable server before each start. Every start checks the promise.
 func startIsReadOnly(c *cluster) {
-	id := c.look(c.primary).Copy
-	for _, role := range []database.Role{database.Writer, database.Unknown} {
+	id := c.inspect(c.primary).Copy
+	for _, role := range []database.Role{database.Primary, database.Unknown} {
 		c.restart(c.primary, role)
 		c.start(c.primary, role)
 		c.promote(c.primary, false)
@@ -22,7 +22,7 @@ func startIsReadOnly(c *cluster) {
 	c.crash(c.primary)
 	c.failOver()
 	c.protect()
-	now := c.look(c.standby).Copy
+	now := c.inspect(c.standby).Copy
 	c.require(now == id, "%s was the copy %s, and is %s after restarts", c.standby, id, now)
 }
 
@@ -37,14 +37,14 @@ func killAndExit(c *cluster) {
 	clients.stop()
 
 	s := c.awaitGone(m)
-	c.require(!s.Writable && len(s.Problems) > 0, "Look reports a dead server as %+v", s)
+	c.require(!s.Writable && len(s.Problems) > 0, "Check reports a dead server as %+v", s)
 	c.require(m.AwaitExit(c.ctx()) != nil, "AwaitExit succeeds although it has seen no server")
 	c.must(m, "a second Kill", m.Kill(c.ctx()))
-	c.must(m, "Close of a dead server", m.Close(c.ctx(), false))
+	c.must(m, "Demote of a dead server", m.Demote(c.ctx(), false))
 
-	c.start(m, database.Writer)
-	c.require(m.Reopen(c.ctx()) != nil, "Reopen succeeds after a restart")
-	c.isReadOnly(m, "after a restart and Reopen")
+	c.start(m, database.Primary)
+	c.require(m.UndoDemote(c.ctx()) != nil, "UndoDemote succeeds after a restart")
+	c.isReadOnly(m, "after a restart and UndoDemote")
 	c.promote(m, false)
 }
 
@@ -57,10 +57,10 @@ func frozenPrimary(c *cluster) {
 	c.must(m, "a freeze", m.Freeze(c.ctx()))
 	for range 3 {
 		began := time.Now()
-		s := m.Look(c.ctx())
-		c.require(time.Since(began) <= limit, "Look at a frozen server takes %v", time.Since(began))
+		s := m.Check(c.ctx())
+		c.require(time.Since(began) <= limit, "Check at a frozen server takes %v", time.Since(began))
 		c.require(!s.Up && s.Process == dbstate.ProcessRuns && len(s.Problems) > 0,
-			"Look reports a frozen server as %+v", s)
+			"Check reports a frozen server as %+v", s)
 	}
 	c.complete(c.standby)
 	c.stopWrites(m)
@@ -75,12 +75,12 @@ func frozenPrimary(c *cluster) {
 func primaryKeepsCommits(c *cluster) {
 	c.cutStandby()
 	_, released := c.waitingWrites(4)
-	c.unpair()
+	c.disableSync()
 	c.succeed(released)
 	c.load(c.primary).stop()
 	c.open(c.primary, true)
 	rows, commits := c.waitingWrites(4)
-	c.restart(c.primary, database.Writer)
+	c.restart(c.primary, database.Primary)
 	c.fail(commits)
 	c.promote(c.primary, true)
 	c.require(c.hasRow(c.primary, rows[0]), "the primary has lost a commit that was in its log")

@@ -12,7 +12,7 @@ import (
 // openWaits begins with Complete on a writable server, which must demote it.
 func openWaits(c *cluster) {
 	c.cutStandby()
-	c.unpair()
+	c.disableSync()
 	c.promote(c.primary, true)
 	c.open(c.primary, true)
 	_, commits := c.waitingWrites(2)
@@ -23,7 +23,7 @@ func openWaits(c *cluster) {
 func switchover(c *cluster) {
 	m, next := c.primary, c.standby
 	clients := c.load(m)
-	watch, err := m.WatchPartner(c.ctx(), next.Peer())
+	watch, err := m.OpenStandbyWatch(c.ctx(), next.Peer())
 	c.must(m, "WatchPartner", err)
 	defer watch.Close()
 	c.must(next, "a pause of replay", next.PauseReplay(c.ctx()))
@@ -36,7 +36,7 @@ func switchover(c *cluster) {
 
 	c.must(m, "Drain", m.Drain(c.ctx()))
 	c.must(m, "AwaitApplied", watch.AwaitApplied(c.ctx()))
-	c.must(m, "a patient Close", m.Close(c.ctx(), true))
+	c.must(m, "a patient Demote", m.Demote(c.ctx(), true))
 	clients.stop()
 	m.StepDown(c.ctx())
 	s := c.complete(next)
@@ -59,24 +59,24 @@ func (c *cluster) receiveOnly() {
 }
 
 func completeApplies(c *cluster) {
-	life := c.look(c.standby).Life
+	runID := c.inspect(c.standby).RunID
 	c.receiveOnly()
 	s := c.complete(c.standby)
-	c.require(s.Life == life, "Complete has changed the incarnation from %s to %s", life, s.Life)
+	c.require(s.RunID == runID, "CatchUp has changed the incarnation from %s to %s", runID, s.RunID)
 	keeps := c.has(CompleteKeepsSource)
-	c.require(s.Source.IsValid() == keeps && (s.Applying || !keeps), "Complete returns %+v", s)
+	c.require(s.Source.IsValid() == keeps && (s.Applying || !keeps), "CatchUp returns %+v", s)
 	again := c.failOver()
-	c.require(again.Position == s.Position, "Complete ends at %s, and then at %s", s.Position, again.Position)
+	c.require(again.Position == s.Position, "CatchUp ends at %s, and then at %s", s.Position, again.Position)
 }
 
 // completeAfterRestart is the case of db accept-loss: the standby has the only copy that can start.
 func completeAfterRestart(c *cluster) {
-	life := c.look(c.standby).Life
+	runID := c.inspect(c.standby).RunID
 	c.receiveOnly()
 	c.restart(c.standby, database.Replica)
 	s := c.failOver()
-	c.require((s.Life == life) == c.has(SyncsReceivedLog),
-		"the incarnation was %s, and is %s after a restart", life, s.Life)
+	c.require((s.RunID == runID) == c.has(SyncsReceivedLog),
+		"the incarnation was %s, and is %s after a restart", runID, s.RunID)
 }
 
 // completeDetaches leaves the primary running, as a failover without a power fence does.
@@ -85,13 +85,13 @@ func completeDetaches(c *cluster) {
 	c.complete(c.standby)
 	_, commits := c.waitingWrites(1)
 	c.restart(c.standby, database.Replica)
-	c.require(!c.look(c.standby).Acknowledges, "after Complete and a restart the standby acknowledges")
-	c.keepsWaiting("after Complete and a restart of the standby, a commit", commits...)
+	c.require(!c.inspect(c.standby).Acknowledges, "after CatchUp and a restart the standby acknowledges")
+	c.keepsWaiting("after CatchUp and a restart of the standby, a commit", commits...)
 
 	former := c.primary
 	c.failOver()
-	c.restart(c.primary, database.Writer)
-	source := c.look(c.primary).Source
+	c.restart(c.primary, database.Primary)
+	source := c.inspect(c.primary).Source
 	c.require(!source.IsValid(), "after a restart the new primary replicates from %s", source)
 	c.keepsWaiting("after a restart of its successor, a commit on the former primary", commits...)
 	c.promote(c.primary, false)
@@ -130,7 +130,7 @@ func interruptedRejoin(c *cluster) {
 
 		m := c.standby
 		c.start(m, database.Replica)
-		c.must(m, "a block of replay", m.BlockReplay(c.life))
+		c.must(m, "a block of replay", m.BlockReplay(c.lifetime))
 		ctx, giveUp := context.WithCancel(c.ctx())
 		source := c.route(m)
 		follow := c.begin(func(context.Context) error { return m.Follow(ctx, source, acknowledges) })
@@ -151,13 +151,13 @@ func interruptedRejoin(c *cluster) {
 func rehearsalIsHarmless(c *cluster) {
 	c.catchesUp(c.standby)
 	for _, m := range []*member{c.primary, c.standby} {
-		before := c.look(m)
+		before := c.inspect(m)
 		found, err := m.Rehearse(c.ctx())
 		c.must(m, "Rehearse", err)
 		c.require(len(found) == 0, "the rehearsal of %s fails: %v", m, found)
-		after := c.look(m)
+		after := c.inspect(m)
 		c.require(before.Started != "" && after.Started == before.Started, "Started of %s is %q, and then %q", m, before.Started, after.Started)
-		c.require(after.Life == before.Life && after.Writable == before.Writable && after.Waits == before.Waits && after.Source == before.Source,
+		c.require(after.RunID == before.RunID && after.Writable == before.Writable && after.Waits == before.Waits && after.Source == before.Source,
 			"the rehearsal has changed %s from %+v to %+v", m, before, after)
 	}
 }

@@ -13,11 +13,11 @@ import (
 
 // followIsRepeatable also requires the same incarnation, because the ledger's standby is named by it.
 func followIsRepeatable(c *cluster) {
-	life := c.look(c.standby).Life
-	c.unpair()
+	runID := c.inspect(c.standby).RunID
+	c.disableSync()
 	for _, acknowledges := range []bool{false, false, true, true} {
 		s := c.follow(c.standby, acknowledges)
-		c.require(s.Life == life, "Follow has changed the incarnation from %s to %s", life, s.Life)
+		c.require(s.RunID == runID, "Follow has changed the incarnation from %s to %s", runID, s.RunID)
 		c.catchesUp(c.standby)
 		c.must(c.standby, "a pause of replay", c.standby.PauseReplay(c.ctx()))
 		c.write(c.primary)
@@ -40,13 +40,13 @@ func pairWaits(c *cluster) {
 }
 
 func pairRefusesLag(c *cluster) {
-	c.unpair()
+	c.disableSync()
 	c.follow(c.standby, true)
 	c.standby.SetLink(LinkStalled)
 	clients := c.load(c.primary)
-	err := c.primary.Pair(c.within(2*time.Second), c.standby.Peer())
-	c.require(err != nil, "Pair succeeds although the standby receives nothing")
-	c.require(!c.look(c.primary).Waits, "commits wait for a standby that is far behind")
+	err := c.primary.EnableSync(c.within(2*time.Second), c.standby.Peer())
+	c.require(err != nil, "EnableSync succeeds although the standby receives nothing")
+	c.require(!c.inspect(c.primary).Waits, "commits wait for a standby that is far behind")
 	clients.more(10)
 
 	c.standby.SetLink(LinkUp)
@@ -54,7 +54,7 @@ func pairRefusesLag(c *cluster) {
 	clients.more(10)
 	c.standby.SetLink(LinkStalled) // so that it must have the earlier commits already
 	c.complete(c.standby)
-	c.unpair()
+	c.disableSync()
 	clients.stop()
 }
 
@@ -92,8 +92,8 @@ func (c *cluster) pairBesideAnother() {
 	c.follow(c.standby, true)
 	c.catchesUp(c.standby)
 	if !c.has(PairEvicts) {
-		err := c.primary.Pair(c.within(2*time.Second), c.standby.Peer())
-		c.require(err != nil, "Pair succeeds although another replica acknowledges commits")
+		err := c.primary.EnableSync(c.within(2*time.Second), c.standby.Peer())
+		c.require(err != nil, "EnableSync succeeds although another replica acknowledges commits")
 		return
 	}
 	c.pair()
@@ -103,12 +103,12 @@ func (c *cluster) pairBesideAnother() {
 	c.succeed(commits)
 }
 
-func unpairReleases(c *cluster) {
+func disableSyncReleases(c *cluster) {
 	c.cutStandby()
 	_, commits := c.waitingWrites(4)
-	c.unpair()
+	c.disableSync()
 	c.succeed(commits)
-	c.unpair()
+	c.disableSync()
 	c.load(c.primary).stop()
 }
 
@@ -138,9 +138,9 @@ func heartbeats(c *cluster) {
 		return err
 	})
 	c.keepsWaiting("a heartbeat that no standby can acknowledge", waiting)
-	c.unpair()
+	c.disableSync()
 	if err := c.result(waiting, "the heartbeat"); !errors.Is(err, database.ErrUnconfirmed) {
-		c.must(c.primary, "a heartbeat that Unpair released", err)
+		c.must(c.primary, "a heartbeat that DisableSync released", err)
 	}
 	c.require(!c.hasReceived(c.commitHeartbeat(c.nextHeartbeat())), "a disconnected standby reports a new heartbeat")
 }

@@ -30,16 +30,16 @@ func (c *cluster) restart(m *member, role database.Role) {
 }
 
 func (c *cluster) complete(m *member) dbstate.State {
-	s, err := m.Complete(c.ctx())
-	c.must(m, "Complete", err)
-	c.require(s.Up && !s.Writable && !s.Connected, "Complete on %s returns %+v", m, s)
-	c.isReadOnly(m, "after Complete")
-	c.hasAcknowledged(m, "after Complete")
+	s, err := m.CatchUp(c.ctx())
+	c.must(m, "CatchUp", err)
+	c.require(s.Up && !s.Writable && !s.Connected, "CatchUp on %s returns %+v", m, s)
+	c.isReadOnly(m, "after CatchUp")
+	c.hasAcknowledged(m, "after CatchUp")
 	return s
 }
 
 func (c *cluster) open(m *member, wait bool) {
-	c.must(m, "Open", m.Open(c.ctx(), wait))
+	c.must(m, "Promote", m.Promote(c.ctx(), wait))
 	c.awaitState(m, "is a primary", func(s dbstate.State) bool {
 		return s.Writable && s.Waits == wait && !s.Source.IsValid()
 	})
@@ -69,7 +69,7 @@ func (c *cluster) expect(standby dbstate.Peer) {
 	for _, m := range c.members {
 		e := dbstate.Expected{Fork: c.fork}
 		if m == c.primary {
-			e.Partner = standby
+			e.Standby = standby
 		}
 		for _, other := range c.members {
 			if other != m {
@@ -97,22 +97,22 @@ func (c *cluster) follow(m *member, acknowledges bool) dbstate.State {
 }
 
 func (c *cluster) pair() {
-	c.must(c.primary, "Pair", c.primary.Pair(c.ctx(), c.standby.Peer()))
+	c.must(c.primary, "EnableSync", c.primary.EnableSync(c.ctx(), c.standby.Peer()))
 	c.fork = ""
 	c.expect(c.standby.Peer())
 	c.awaitState(c.primary, "waits for its standby", func(s dbstate.State) bool { return s.Waits })
 }
 
-func (c *cluster) unpair() {
+func (c *cluster) disableSync() {
 	c.expect(dbstate.Peer{})
-	c.must(c.primary, "Unpair", c.primary.Unpair(c.ctx()))
+	c.must(c.primary, "DisableSync", c.primary.DisableSync(c.ctx()))
 	c.awaitState(c.primary, "waits for nobody", func(s dbstate.State) bool { return !s.Waits })
 }
 
 // rejoin starts the standby if it is down, and makes replication to it synchronous.
 func (c *cluster) rejoin() {
 	c.standby.SetLink(LinkUp)
-	if c.standby.Look(c.life).Process == dbstate.ProcessGone {
+	if c.standby.Check(c.lifetime).Process == dbstate.ProcessGone {
 		c.start(c.standby, database.Replica)
 	}
 	c.follow(c.standby, true)
@@ -135,8 +135,8 @@ func (c *cluster) cutStandby() {
 
 // stopWrites is a Close with little time. After an error the server may run on, so it is repeated.
 func (c *cluster) stopWrites(m *member) {
-	c.await("Close succeeds on "+m.name, func() (bool, any) {
-		err := m.Close(c.within(3*time.Second), false)
+	c.await("Demote succeeds on "+m.name, func() (bool, any) {
+		err := m.Demote(c.within(3*time.Second), false)
 		return err == nil, err
 	})
 }
@@ -149,11 +149,11 @@ func (c *cluster) copyOfPrimary() []byte {
 }
 
 func (c *cluster) replace(m *member, stream []byte) {
-	before := c.look(m)
+	before := c.inspect(m)
 	c.must(m, "Replace", m.Replace(c.ctx(), bytes.NewReader(stream)))
 	c.isReadOnly(m, "after Replace")
-	after := c.look(m)
-	c.require(after.Copy != before.Copy && after.Copy != c.look(c.primary).Copy && after.Life != before.Life,
+	after := c.inspect(m)
+	c.require(after.Copy != before.Copy && after.Copy != c.inspect(c.primary).Copy && after.RunID != before.RunID,
 		"%s was the copy %s with the incarnation %s, and is %s with %s after Replace",
-		m, before.Copy, before.Life, after.Copy, after.Life)
+		m, before.Copy, before.RunID, after.Copy, after.RunID)
 }

@@ -132,6 +132,6 @@ func (c *cluster) crashPrimary(ctx context.Context, app *client) error {
 	if err := awaitRows(500); err != nil {
 		return fmt.Errorf("writes after the crash: %w", err)
 	}
-	c.out.detail("%s is the new primary. The client has reconnected to the VIP, and writes again.", r.Heir)
+	c.out.detail("%s is the new primary. The client has reconnected to the VIP, and writes again.", r.Successor)
 	return nil
 }

@@ -30,10 +30,10 @@ func (c *cluster) report(ctx context.Context, r lab.Result) error {
 	if c.tracing {
 		c.trace(r)
 	}
-	if r.Heir == "" {
+	if r.Successor == "" {
 		return fmt.Errorf("%s: no server answers for the VIP", r.Fault.Name)
 	}
-	s, err := c.AwaitStatus(ctx, r.Heir, func(api.Status) bool { return true })
+	s, err := c.AwaitStatus(ctx, r.Successor, func(api.Status) bool { return true })
 	if err != nil {
 		return err
 	}
@@ -41,7 +41,7 @@ func (c *cluster) report(ctx context.Context, r lab.Result) error {
 	switch {
 	case r.TwoHolders > 0 && c.Protection != "vrrp":
 		return fmt.Errorf("%s: two servers answered for the VIP for %v", r.Fault.Name, r.TwoHolders)
-	case r.Heir != r.Holder && fenceMethod(r.Holder, s) != "" && (c.Powered(r.Holder) || c.Runs(r.Holder)):
+	case r.Successor != r.Holder && fenceMethod(r.Holder, s) != "" && (c.Powered(r.Holder) || c.Runs(r.Holder)):
 		return fmt.Errorf("%s: %s was reported as fenced, but still runs", r.Fault.Name, r.Holder)
 	}
 	return nil
@@ -50,16 +50,16 @@ func (c *cluster) report(ctx context.Context, r lab.Result) error {
 func outcome(r lab.Result, s api.Status) string {
 	evidence, method := lab.GroupOf(s).Evidence, fenceMethod(r.Holder, s)
 	switch {
-	case r.Heir == r.Holder:
+	case r.Successor == r.Holder:
 		return fmt.Sprintf("The VIP stayed on %s.", r.Holder)
 	case method != "":
-		return fmt.Sprintf("%s won the lease, fenced %s by %s, verified that it is off, and took the VIP.", r.Heir, r.Holder, method)
+		return fmt.Sprintf("%s won the lease, fenced %s by %s, verified that it is off, and took the VIP.", r.Successor, r.Holder, method)
 	case evidence == "released":
-		return fmt.Sprintf("%s released the VIP, and %s took it. No fence was needed.", r.Holder, r.Heir)
+		return fmt.Sprintf("%s released the VIP, and %s took it. No fence was needed.", r.Holder, r.Successor)
 	case evidence == "expired":
-		return fmt.Sprintf("%s took the VIP after the lease of %s had expired.", r.Heir, r.Holder)
+		return fmt.Sprintf("%s took the VIP after the lease of %s had expired.", r.Successor, r.Holder)
 	}
-	return fmt.Sprintf("%s took the VIP.", r.Heir)
+	return fmt.Sprintf("%s took the VIP.", r.Successor)
 }
 
 // fenceMethod says how a node was fenced in the last takeover, or returns "" if it was not.

@@ -126,5 +126,5 @@ func (c *cluster) play(ctx context.Context, f Fault, report func(context.Context
 	if err := report(ctx, r); err != nil {
 		return r, err
 	}
-	return r, c.Mend(ctx, c.observer, r)
+	return r, c.Fix(ctx, c.observer, r)
 }

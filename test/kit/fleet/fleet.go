@@ -29,16 +29,16 @@ type Fleet struct {
 
 	numbered, attached atomic.Int64 // clusters
 
-	life  context.Context
-	stop  context.CancelFunc
-	nodes sync.WaitGroup
+	lifetime context.Context
+	stop     context.CancelFunc
+	nodes    sync.WaitGroup
 }
 
 // Start runs the arbiters, with their files in dir. The ttl is that of the clusters.
 func Start(binary, dir string, ttl time.Duration) (*Fleet, error) {
 	f := &Fleet{arbiters: arbiters{dir: dir}, ttl: ttl}
 	f.gogc = debug.SetGCPercent(400) // the nodes share the processors with the arbiters
-	f.life, f.stop = context.WithCancel(context.Background())
+	f.lifetime, f.stop = context.WithCancel(context.Background())
 	if err := f.arbiters.start(binary); err != nil {
 		f.Close()
 		return nil, fmt.Errorf("start the arbiters: %w", err)
@@ -111,7 +111,7 @@ func (f *Fleet) attach(ctx context.Context, number int) error {
 		}
 		f.nodes.Go(func() {
 			defer n.Close()
-			own, cancel := context.WithCancel(f.life) // so that thousands don't wait on one channel
+			own, cancel := context.WithCancel(f.lifetime) // so that thousands don't wait on one channel
 			defer cancel()
 			n.renew(own, &f.tally)
 		})
@@ -137,13 +137,13 @@ func (f *Fleet) Measure(ctx context.Context, span time.Duration) Figures {
 	before, _ := f.arbiters.usage()
 	begun := time.Now()
 	wire.Pause(ctx, nil, span)
-	beats, seconds := f.tally.drain(), time.Since(begun).Seconds()
+	renewals, seconds := f.tally.drain(), time.Since(begun).Seconds()
 	after, memory := f.arbiters.usage()
 
-	out := Figures{Clusters: int(f.attached.Load()), Agreed: float64(len(beats)) / seconds, Expired: f.tally.expired.Swap(0), Down: f.tally.down.Load(), Memory: memory}
-	out.Wanted = 2 * float64(out.Clusters) / claim.Beat(f.ttl).Seconds()
-	if slices.Sort(beats); len(beats) > 0 {
-		out.Median, out.P99 = beats[len(beats)/2], beats[len(beats)*99/100]
+	out := Figures{Clusters: int(f.attached.Load()), Agreed: float64(len(renewals)) / seconds, Expired: f.tally.expired.Swap(0), Down: f.tally.down.Load(), Memory: memory}
+	out.Wanted = 2 * float64(out.Clusters) / claim.RenewInterval(f.ttl).Seconds()
+	if slices.Sort(renewals); len(renewals) > 0 {
+		out.Median, out.P99 = renewals[len(renewals)/2], renewals[len(renewals)*99/100]
 	}
 	for i := range after {
 		cores := (after[i] - before[i]).Seconds() / seconds
@@ -168,18 +168,18 @@ func (f *Fleet) Starved(ctx context.Context, span time.Duration, percent int) Fi
 type tally struct {
 	expired, down atomic.Int64
 	mu            sync.Mutex
-	beats         []time.Duration
+	renewals      []time.Duration
 }
 
 func (t *tally) add(took time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.beats = append(t.beats, took)
+	t.renewals = append(t.renewals, took)
 }
 
-func (t *tally) drain() (beats []time.Duration) {
+func (t *tally) drain() (renewals []time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	beats, t.beats = t.beats, nil
-	return beats
+	renewals, t.renewals = t.renewals, nil
+	return renewals
 }

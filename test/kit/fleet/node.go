@@ -78,8 +78,8 @@ func (n *node) renew(ctx context.Context, t *tally) {
 	granted, heard, lost := time.Now(), time.Now(), false
 	for ctx.Err() == nil {
 		sent := time.Now()
-		limit, cancel := context.WithTimeout(ctx, n.BeatTimeout())
-		r, err := n.Propose(limit, arbiter.Beat{Boot: n.boot, Seen: seen})
+		limit, cancel := context.WithTimeout(ctx, n.RenewalTimeout())
+		r, err := n.Propose(limit, arbiter.Renew{Boot: n.boot, Seen: seen})
 		cancel()
 		if n.holder && !lost && time.Since(granted) >= n.ttl {
 			lost = true
@@ -88,7 +88,7 @@ func (n *node) renew(ctx context.Context, t *tally) {
 		}
 		next := time.Now().Add(retryPause)
 		if err == nil {
-			granted, heard, seen, next = sent, sent, r.Nodes[n.boot.Node].Beat, sent.Add(claim.Beat(n.ttl))
+			granted, heard, seen, next = sent, sent, r.Nodes[n.boot.Node].Renewals, sent.Add(claim.RenewInterval(n.ttl))
 			t.add(time.Since(sent))
 		}
 		// A standby that hears nothing for a ttl asks for the group, too. The ledger refuses its take.
@@ -118,7 +118,7 @@ func (n *node) take(seen arbiter.Sight) arbiter.Take {
 
 // ask proposes a command, and reports whether the ledger answered.
 func (n *node) ask(ctx context.Context, c arbiter.Command) bool {
-	ctx, cancel := context.WithTimeout(ctx, claim.Beat(n.ttl))
+	ctx, cancel := context.WithTimeout(ctx, claim.RenewInterval(n.ttl))
 	defer cancel()
 	r, _ := n.Propose(ctx, c)
 	if r.Index > 0 {

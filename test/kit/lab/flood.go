@@ -93,21 +93,21 @@ var lies = []func(p *lie){
 	func(p *lie) { p.priority = 255 },                                                  // the peer claims to own the addresses
 	func(p *lie) { p.priority = 0 },                                                    // the peer gives up what it hasn't
 	func(p *lie) { p.priority = 1 },                                                    // wants an answer
-	func(p *lie) { p.priority, p.src = 255, stranger(p.round) },                        // from senders that don't exist
-	func(p *lie) { p.priority, p.src = 0, stranger(p.round) },                          //
+	func(p *lie) { p.priority, p.src = 255, outsider(p.round) },                        // from senders that don't exist
+	func(p *lie) { p.priority, p.src = 0, outsider(p.round) },                          //
 	func(p *lie) { p.priority, p.src = 255, p.holder },                                 // from the holder's own address
 	func(p *lie) { p.priority, p.ttl = 255, 254 },                                      // routed
-	func(p *lie) { p.priority, p.ttl, p.src = 255, 1, stranger(p.round) },              //
+	func(p *lie) { p.priority, p.ttl, p.src = 255, 1, outsider(p.round) },              //
 	func(p *lie) { p.priority, p.vrid = 255, uint8(p.round) },                          // every virtual router
 	func(p *lie) { p.priority, p.vrid = 255, 0 },                                       // and the one that isn't
 	func(p *lie) { p.priority, p.count, p.addresses = 255, 0, nil },                    // no addresses
 	func(p *lie) { p.priority, p.count = 255, 255 },                                    // more than there are
 	func(p *lie) { p.priority, p.interval = 255, 0 },                                   // all the time
-	func(p *lie) { p.priority, p.interval, p.src = 200, 4095, stranger(p.round) },      // hardly ever
+	func(p *lie) { p.priority, p.interval, p.src = 200, 4095, outsider(p.round) },      // hardly ever
 	func(p *lie) { p.priority, p.kind = 255, 0x21 },                                    // version 2, too short
 	func(p *lie) { p.priority, p.kind = 255, 0x71 },                                    // version 7
 	func(p *lie) { p.priority, p.kind = 255, 0x32 },                                    // type 2
-	func(p *lie) { p.priority, p.addresses = 255, []netip.Addr{stranger(p.round)} },    // other addresses
+	func(p *lie) { p.priority, p.addresses = 255, []netip.Addr{outsider(p.round)} },    // other addresses
 	func(p *lie) { p.priority, p.spoil = 255, func(m []byte) []byte { return m[:5] } }, // cut off
 	func(p *lie) { p.priority, p.spoil = 255, func(m []byte) []byte { return nil } },   //
 	func(p *lie) { // a wrong checksum
@@ -120,7 +120,7 @@ var lies = []func(p *lie){
 	},
 }
 
-func stranger(round int) netip.Addr {
+func outsider(round int) netip.Addr {
 	return netip.AddrFrom4([4]byte{10, 77, 0, byte(101 + round%150)})
 }
 

@@ -129,8 +129,8 @@ func TestObserverSeesTwoHolders(t *testing.T) {
 			if r.TwoHolders < 400*time.Millisecond || r.OnTwoLinks() < 400*time.Millisecond {
 				t.Errorf("two nodes held the VIP for half a second; reported %v, on links %v\n%+v", r.TwoHolders, r.OnTwoLinks(), r.Holders)
 			}
-			if len(r.Strangers) > 0 {
-				t.Errorf("answers from %v", r.Strangers)
+			if len(r.Outsiders) > 0 {
+				t.Errorf("answers from %v", r.Outsiders)
 			}
 		})
 	}

@@ -30,14 +30,14 @@ type Observer struct {
 	done     sync.WaitGroup
 	close    []func()
 
-	mu        sync.Mutex
-	err       error
-	asked     []time.Time // by the client's kernel
-	arrivals  []time.Time // of answers to the client's kernel
-	answers   map[string][]Answer
-	strangers []string
-	links     map[string][]Span // To is zero while the VIP is on a link
-	changed   chan struct{}     // closed and replaced when an answer comes
+	mu               sync.Mutex
+	err              error
+	asked            []time.Time // by the client's kernel
+	arrivals         []time.Time // of answers to the client's kernel
+	answers          map[string][]Answer
+	addressConflicts []string
+	links            map[string][]Span // To is zero while the VIP is on a link
+	changed          chan struct{}     // closed and replaced when an answer comes
 }
 
 // Observe starts an observer, which works until ctx ends or [Observer.Stop]. An interval of zero is 2 ms,
@@ -103,7 +103,7 @@ func (o *Observer) Report(from, to time.Time) Report {
 	from, to = from.Round(0), to.Round(0)
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	r := Report{From: from, To: to, Outage: longestOutage(o.arrivals, o.asked, from, to), Strangers: slices.Clone(o.strangers)}
+	r := Report{From: from, To: to, Outage: longestOutage(o.arrivals, o.asked, from, to), Outsiders: slices.Clone(o.addressConflicts)}
 	r.Stall = longestPause(o.asked, from, to)
 	var all []Span
 	for _, answers := range o.answers {
@@ -206,11 +206,11 @@ func (o *Observer) reachedClient(at time.Time) {
 	o.arrivals = append(o.arrivals, at)
 }
 
-func (o *Observer) answeredByStranger(mac net.HardwareAddr) {
+func (o *Observer) answeredByOutsider(mac net.HardwareAddr) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if name := mac.String(); !slices.Contains(o.strangers, name) {
-		o.strangers = append(o.strangers, name)
+	if name := mac.String(); !slices.Contains(o.addressConflicts, name) {
+		o.addressConflicts = append(o.addressConflicts, name)
 	}
 }
 
@@ -323,7 +323,7 @@ func (p *prober) heard(frame []byte, at time.Time) {
 		if i := slices.IndexFunc(p.nodes, func(n Node) bool { return slices.Equal(macOf(n.Addr), from) }); i >= 0 {
 			p.o.answered(Answer{Node: p.nodes[i].Name, Sent: sent, Got: at})
 		} else {
-			p.o.answeredByStranger(from)
+			p.o.answeredByOutsider(from)
 		}
 		return
 	}

@@ -99,6 +99,6 @@ func (l *Lab) serving(s api.Status) bool {
 	i := slices.IndexFunc(s.Served, func(c api.Served) bool { return c.Cluster == clusterName })
 	return i >= 0 && len(s.Nodes) == len(arbiters) && len(s.Served[i].Nodes) == len(nodes) &&
 		!slices.ContainsFunc(s.Served[i].Nodes, func(n api.ServedNode) bool {
-			return n.Fenced || n.BeatAgeMS < 0 || n.BeatAgeMS > l.TTL.Milliseconds()
+			return n.Fenced || n.RenewalAgeMS < 0 || n.RenewalAgeMS > l.TTL.Milliseconds()
 		})
 }

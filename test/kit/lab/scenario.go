@@ -14,7 +14,7 @@ import (
 type Fault struct {
 	Name    string
 	Inflict func(ctx context.Context, l *Lab, holder string) error
-	Mend    func(ctx context.Context, l *Lab, holder string) error
+	Fix     func(ctx context.Context, l *Lab, holder string) error
 	// Planned says that the holder is there to hand over.
 	Planned bool
 	// Stays says that nothing is wrong with the holder, so the VIP must not move.
@@ -24,19 +24,19 @@ type Fault struct {
 // Faults that tell managers of VIPs apart, in the order in which a story is told.
 var (
 	Crash = Fault{Name: "machine powered off",
-		Inflict: func(_ context.Context, l *Lab, holder string) error { return l.PowerOff(holder) }, Mend: restart}
+		Inflict: func(_ context.Context, l *Lab, holder string) error { return l.PowerOff(holder) }, Fix: restart}
 	Killed = Fault{Name: "daemon killed (-9)",
-		Inflict: func(_ context.Context, l *Lab, holder string) error { return l.Kill(holder) }, Mend: restart}
+		Inflict: func(_ context.Context, l *Lab, holder string) error { return l.Kill(holder) }, Fix: restart}
 	Frozen = Fault{Name: "daemon frozen (SIGSTOP)",
-		Inflict: func(_ context.Context, l *Lab, holder string) error { return l.Freeze(holder) }, Mend: thaw}
+		Inflict: func(_ context.Context, l *Lab, holder string) error { return l.Freeze(holder) }, Fix: thaw}
 	Firewalled = Fault{Name: "VRRP firewalled", Stays: true,
 		Inflict: func(_ context.Context, l *Lab, _ string) error { return l.Cut(NoVRRP()...) },
-		Mend:    func(_ context.Context, l *Lab, _ string) error { return l.Heal() }}
+		Fix:     func(_ context.Context, l *Lab, _ string) error { return l.Heal() }}
 	Stopped = Fault{Name: "daemon stopped (SIGTERM)", Planned: true,
-		Inflict: func(ctx context.Context, l *Lab, holder string) error { return l.Stop(ctx, holder) }, Mend: restart}
+		Inflict: func(ctx context.Context, l *Lab, holder string) error { return l.Stop(ctx, holder) }, Fix: restart}
 	SwitchedOver = Fault{Name: "planned switchover", Planned: true,
 		Inflict: func(ctx context.Context, l *Lab, holder string) error { return l.Switchover(ctx, Other(holder)) },
-		Mend:    func(context.Context, *Lab, string) error { return nil }}
+		Fix:     func(context.Context, *Lab, string) error { return nil }}
 )
 
 // restart brings a machine back that is off, or whose daemon is gone.
@@ -57,9 +57,9 @@ func thaw(_ context.Context, l *Lab, holder string) error {
 
 // Result is what the judge saw of a fault.
 type Result struct {
-	Fault  Fault
-	Holder string // before
-	Heir   string // who answered at the end; empty: nobody
+	Fault     Fault
+	Holder    string // before
+	Successor string // who answered at the end; empty: nobody
 	Report
 }
 
@@ -68,7 +68,7 @@ type Result struct {
 const watchAfter = time.Second
 
 // Play inflicts a fault on the holder, watches at least a while, and as long as the VIP needs to
-// answer again, and reports. The fault stays; [Lab.Mend] ends it.
+// answer again, and reports. The fault stays; [Lab.Fix] ends it.
 func (l *Lab) Play(ctx context.Context, o *Observer, f Fault, atLeast time.Duration) (Result, error) {
 	r := Result{Fault: f}
 	holder, err := o.soleHolder(ctx)
@@ -93,9 +93,9 @@ func (l *Lab) Play(ctx context.Context, o *Observer, f Fault, atLeast time.Durat
 	}
 	r.Report = o.Report(from, wall())
 	if now := o.nextHolders(ctx); len(now) > 0 {
-		r.Heir = now[0]
+		r.Successor = now[0]
 		if slices.Contains(now, Other(holder)) && !f.Stays {
-			r.Heir = Other(holder)
+			r.Successor = Other(holder)
 		}
 	}
 	return r, nil
@@ -135,10 +135,10 @@ func (o *Observer) Watch(ctx context.Context, d time.Duration) error {
 	return o.watchUntil(ctx, wall().Add(d))
 }
 
-// Mend ends a fault and waits until the cluster is whole: every machine on, one holder, and, where
+// Fix ends a fault and waits until the cluster is whole: every machine on, one holder, and, where
 // there is a ledger, both members in it.
-func (l *Lab) Mend(ctx context.Context, o *Observer, r Result) error {
-	if err := r.Fault.Mend(ctx, l, r.Holder); err != nil {
+func (l *Lab) Fix(ctx context.Context, o *Observer, r Result) error {
+	if err := r.Fault.Fix(ctx, l, r.Holder); err != nil {
 		return fmt.Errorf("recover from %s: %w", r.Fault.Name, err)
 	}
 	if l.Program == Keepalived {
@@ -181,7 +181,7 @@ func (l *Lab) whole(s api.Status) bool {
 		return false
 	}
 	for _, n := range s.Nodes {
-		if n.Fenced || n.BeatAgeMS < 0 || n.BeatAgeMS > l.TTL.Milliseconds() {
+		if n.Fenced || n.RenewalAgeMS < 0 || n.RenewalAgeMS > l.TTL.Milliseconds() {
 			return false
 		}
 	}

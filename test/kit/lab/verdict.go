@@ -172,8 +172,8 @@ type Report struct {
 	// Stall is the longest pause in the observer's own asking, on a busy machine: what came and went
 	// within it wasn't seen.
 	Stall time.Duration
-	// Strangers are MAC addresses that answered for the VIP and belong to no machine.
-	Strangers []string
+	// Outsiders are MAC addresses that answered for the VIP and belong to no machine.
+	Outsiders []string
 }
 
 // OnTwoLinks is how long the VIP was on interfaces of two nodes. The times are user space's, so a

@@ -32,14 +32,14 @@ const (
 	// After a voter was put back to a snapshot, nobody is granted a group whose lease still runs.
 	leaseForgotten rule = "a forgotten lease is not awaited"
 	// A served holder is shot only if another node had a beat agreed while this one was not served.
-	// That must be after the holder's own last beat, and within the last beatBound. So an outage that
+	// That must be after the holder's own last beat, and within the last renewalBound. So an outage that
 	// ends for all at once costs nobody's power.
 	shotServed rule = "a healthy node is shot"
 	// No node is shot whose lease ran when the fencer began its last look at the ledger.
 	shotRenewing rule = "a node is shot that renews"
-	// A node that one majority serves throughout beatBound has a beat agreed in that time. A daemon
+	// A node that one majority serves throughout renewalBound has a beat agreed in that time. A daemon
 	// that has not registered yet may first have to watch its former boot for the takeover time.
-	beatLate rule = "no beat is agreed"
+	renewalLate rule = "no beat is agreed"
 	// Only one node appends entries as the leader of a term.
 	twoLeaders rule = "two leaders in one term"
 	// A node leaves the quorum only after a write that failed.
@@ -55,12 +55,12 @@ const (
 	failoverLate rule = "a failover is late"
 )
 
-// beatBound is how long a served node may be without an agreed beat. It is the sum of the time in
+// renewalBound is how long a served node may be without an agreed beat. It is the sum of the time in
 // which a dead connection or a dial is given up, two elections, and the pause between two beats.
 // Raft's time-outs are random, so it has no bound of its own: a third election is only unlikely.
-func (p plan) beatBound() time.Duration {
+func (p plan) renewalBound() time.Duration {
 	const election, redialPause = 4, 5 * time.Second // heartbeats; arbiter/remote's longest
-	bound := p.deadPeer() + 2*election*p.timing.Heartbeat + p.timing.Beat
+	bound := p.deadPeer() + 2*election*p.timing.Heartbeat + p.timing.RenewInterval
 	if p.kind == remotely {
 		bound += redialPause
 	}
@@ -83,13 +83,13 @@ type audit struct {
 	majorities [][]*machine
 	served     map[*machine][]time.Duration // since when, by each of the majorities; never: not now
 	behind     map[*machine]time.Duration   // when another node last had a beat agreed and this one was not served
-	epochs     map[string]tenure            // by group
+	epochs     map[string]lease             // by group
 	leaders    map[uint64]*machine          // by term
 	forgotten  *machine                     // a holder whose epochs the ledger has lost
 	term       uint64                       // the newest with a leader
 }
 
-type tenure struct {
+type lease struct {
 	epoch uint64
 	boot  arbiter.Boot
 }
@@ -100,7 +100,7 @@ const never = time.Duration(1 << 62)
 type count map[string]int
 
 const (
-	beats         = "beats"
+	renewals      = "beats"
 	elections     = "elections"
 	handOvers     = "hand-overs" // seen only without TLS
 	lateElections = "late elections"
@@ -116,7 +116,7 @@ const (
 func newAudit(w *world) audit {
 	a := audit{
 		w: w, count: count{}, worst: map[string]time.Duration{}, served: map[*machine][]time.Duration{}, behind: map[*machine]time.Duration{},
-		epochs: map[string]tenure{}, leaders: map[uint64]*machine{},
+		epochs: map[string]lease{}, leaders: map[uint64]*machine{},
 	}
 	for set := range uint(1) << len(w.voters) {
 		if bits.OnesCount(set) != len(w.voters)/2+1 {
@@ -159,7 +159,7 @@ func (m *machine) reachesAll(voters []*machine) bool {
 func (w *world) changed() {
 	w.net.changed()
 	a := &w.audit
-	a.checkBeats()
+	a.checkRenewals()
 	for i, majority := range a.majorities {
 		sound := w.net.prompt() && !slices.ContainsFunc(majority, func(v *machine) bool { return !v.disk.sound() || !v.reachesAll(majority) })
 		for _, m := range w.machines {
@@ -184,10 +184,10 @@ func (a *audit) waited(p *process) time.Duration {
 	return d
 }
 
-func (a *audit) checkBeats() {
+func (a *audit) checkRenewals() {
 	for _, m := range a.w.machines {
-		if p := m.running; p != nil && a.waited(p) > a.w.plan.beatBound() {
-			a.broken(beatLate, "%s has been served by a sound majority for %v without one; the bound is %v", m, a.waited(p), a.w.plan.beatBound())
+		if p := m.running; p != nil && a.waited(p) > a.w.plan.renewalBound() {
+			a.broken(renewalLate, "%s has been served by a sound majority for %v without one; the bound is %v", m, a.waited(p), a.w.plan.renewalBound())
 		}
 	}
 }
@@ -195,12 +195,12 @@ func (a *audit) checkBeats() {
 func (a *audit) agreed(p *process, c arbiter.Command, sent time.Duration) {
 	w := a.w
 	switch c.(type) {
-	case arbiter.Beat, arbiter.Register:
+	case arbiter.Renew, arbiter.Register:
 	default:
 		w.log("%s: agreed: %v", p.name, c)
 		return
 	}
-	a.checkBeats()
+	a.checkRenewals()
 	a.measure("beat", a.waited(p))
 	if pause := w.now() - p.agreed; p.registered && pause > w.plan.timing.TTL/2 {
 		w.log("%s: a beat is agreed after %v, served for %v of them", p.name, pause, max(0, a.waited(p)))
@@ -209,7 +209,7 @@ func (a *audit) agreed(p *process, c arbiter.Command, sent time.Duration) {
 		w.log("%s: its lease ended though it was served throughout", p.name)
 		a.count[lapses]++
 	}
-	a.count[beats]++
+	a.count[renewals]++
 	p.registered, p.sent, p.agreed = true, sent, w.now()
 	for _, m := range w.members {
 		if m != p.machine && m.cluster == p.cluster && a.servedSince(m) == never {
@@ -220,19 +220,19 @@ func (a *audit) agreed(p *process, c arbiter.Command, sent time.Duration) {
 
 // shot judges a command that cuts a running machine's power. The fencer began its last look at the
 // ledger at looked.
-func (a *audit) shot(by *process, m *machine, boot string, looked time.Duration) {
+func (a *audit) shot(by *process, m *machine, boot string, checked time.Duration) {
 	w, p := a.w, m.running
 	w.log("%s shoots %s", by.name, m)
 	a.count[shots]++
 	if p == nil || p.boot.String() != boot { // a machine that has booted since is no holder
 		return
 	}
-	known := p.registered && p.agreed < looked // the fencer can know of its last beat
+	known := p.registered && p.agreed < checked // the fencer can know of its last beat
 	switch {
-	case known && looked < p.sent+w.plan.timing.TTL:
+	case known && checked < p.sent+w.plan.timing.TTL:
 		a.broken(shotRenewing, "%s shot %s, which had a beat agreed %v before", by.name, m, w.now()-p.agreed)
 	case a.servedSince(m) == never:
-	case w.now()-a.behind[m] > w.plan.beatBound(), known && p.agreed > a.behind[m]:
+	case w.now()-a.behind[m] > w.plan.renewalBound(), known && p.agreed > a.behind[m]:
 		a.broken(shotServed, "%s shot %s, which a sound majority has served for %v", by.name, m, w.now()-a.servedSince(m))
 	default:
 		a.measure("shot", w.now()-a.behind[m])
@@ -245,7 +245,7 @@ func (a *audit) bound(p *process, group string, epoch uint64) {
 			a.broken(twoHolders, "%s and %s have the address of %s", p.name, m, group)
 		}
 	}
-	switch was, is := a.epochs[group], (tenure{epoch, p.boot}); {
+	switch was, is := a.epochs[group], (lease{epoch, p.boot}); {
 	case is == was:
 	case epoch <= was.epoch && !a.w.tally.Excuses(exception.RestoredVoter, a.forgotten != nil):
 		a.broken(epochFalls, "%s comes up as %v after %v", group, is, was)

@@ -7,7 +7,7 @@ import (
 )
 
 // fault does harm, and returns what ends it. Faults may overlap in any way.
-type fault func(w *world) (mend func())
+type fault func(w *world) (fix func())
 
 var faults = []fault{
 	(*world).powerCut, (*world).crash, (*world).stop, (*world).reload,
@@ -18,10 +18,10 @@ var faults = []fault{
 
 func nothing() {}
 
-func all(mends []func()) func() {
+func all(fixes []func()) func() {
 	return func() {
-		for _, mend := range mends {
-			mend()
+		for _, fix := range fixes {
+			fix()
 		}
 	}
 }
@@ -154,13 +154,13 @@ func (w *world) storageStalls() func() {
 // cut drops all packets from some machines to others.
 func (w *world) cut(from, to []*machine) func() {
 	w.log("FAULT no packet gets from %v to %v", from, to)
-	var mends []func()
+	var fixes []func()
 	for _, a := range from {
 		for _, b := range without(to, a) {
-			mends = append(mends, w.raise(&w.net.path(a, b).cuts))
+			fixes = append(fixes, w.raise(&w.net.path(a, b).cuts))
 		}
 	}
-	return all(mends)
+	return all(fixes)
 }
 
 func (w *world) part(some, others []*machine) func() {
@@ -206,7 +206,7 @@ func (w *world) resets() func() {
 	defer w.raise(&m.resets)()
 	for i := range oneOf(w.dice, 1, 1, 2, 4) {
 		if i > 0 {
-			w.sleep(between(w.dice, 0, w.plan.timing.Beat))
+			w.sleep(between(w.dice, 0, w.plan.timing.RenewInterval))
 		}
 		w.log("FAULT the connections of %s are reset", m)
 		w.net.reset(func(c *conn) bool { return c.p.machine == m })
@@ -218,15 +218,15 @@ func (w *world) resets() func() {
 func (w *world) losses() func() {
 	some, lag := oneOf(w.dice, []*machine{w.victim()}, w.machines), between(w.dice, w.plan.timing.Heartbeat/4, 2*w.plan.timing.Heartbeat)
 	w.log("FAULT packets to and from %v are up to %v late", some, lag)
-	var mends []func()
+	var fixes []func()
 	for i, a := range w.machines {
 		for _, b := range w.machines[:i] {
 			if slices.Contains(some, a) || slices.Contains(some, b) {
-				mends = append(mends, add(w, &w.net.path(a, b).lags, lag), add(w, &w.net.path(b, a).lags, lag))
+				fixes = append(fixes, add(w, &w.net.path(a, b).lags, lag), add(w, &w.net.path(b, a).lags, lag))
 			}
 		}
 	}
-	return all(mends)
+	return all(fixes)
 }
 
 // lateVotes forces a few elections, in each of which the first candidate's votes are late.
@@ -234,19 +234,19 @@ func (w *world) lateVotes() func() {
 	if w.plan.kind == remotely { // TLS hides which message is a vote
 		return w.losses()
 	}
-	beat := w.plan.timing.Heartbeat
+	renewal := w.plan.timing.Heartbeat
 	for range 3 {
-		mend := w.cut(w.voters, w.voters)
+		fix := w.cut(w.voters, w.voters)
 		w.net.reset(func(*conn) bool { return true })
-		w.sleep(3 * beat)
+		w.sleep(3 * renewal)
 		v := &lateVotes{}
 		w.net.votes = v
-		mend()
-		w.await(6*beat, func() bool { return v.candidate != nil })
-		w.sleep(2 * beat)
+		fix()
+		w.await(6*renewal, func() bool { return v.candidate != nil })
+		w.sleep(2 * renewal)
 		w.net.votes = nil
 		w.changed()
-		w.sleep(2 * beat)
+		w.sleep(2 * renewal)
 	}
 	return nothing
 }
@@ -254,22 +254,22 @@ func (w *world) lateVotes() func() {
 // outage takes the ledger from all members, and gives it back to all in the same instant.
 func (w *world) outage() func() {
 	w.audit.count[outages]++
-	var mends []func()
+	var fixes []func()
 	switch how := w.dice.IntN(4); {
 	case how == 0 || w.plan.kind == embedded && how < 3:
-		mends = append(mends, w.cut(w.machines, w.machines))
+		fixes = append(fixes, w.cut(w.machines, w.machines))
 	case w.plan.kind == embedded:
 		for _, m := range w.voters {
-			mends = append(mends, add(w, &m.closed, drops))
+			fixes = append(fixes, add(w, &m.closed, drops))
 		}
 		w.log("FAULT firewalls drop what comes for the port of each voter")
 	case how == 1:
-		mends = append(mends, w.part(w.members, w.voters))
+		fixes = append(fixes, w.part(w.members, w.voters))
 	default:
 		for _, m := range w.voters {
-			mends = append(mends, oneOf(w.dice, m.losePower, m.loseDaemon)())
+			fixes = append(fixes, oneOf(w.dice, m.losePower, m.loseDaemon)())
 		}
 	}
 	w.sleep(between(w.dice, 0, 15*time.Second)) // the pauses between attempts to connect grow meanwhile
-	return all(mends)
+	return all(fixes)
 }

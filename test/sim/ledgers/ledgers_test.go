@@ -94,7 +94,7 @@ func TestGuarantees(t *testing.T) {
 
 // idle names what never happened, though it should have.
 func (k kind) idle(c count) []string {
-	wanted := []string{beats, elections, moves, shots, outages, failovers, failedDisks, promises}
+	wanted := []string{renewals, elections, moves, shots, outages, failovers, failedDisks, promises}
 	if k == embedded {
 		wanted = append(wanted, handOvers, lateElections)
 	}

@@ -277,13 +277,13 @@ func (d device) Status(context.Context, fence.Shot) (state fence.PowerState, err
 func (d device) Off(_ context.Context, s fence.Shot) error {
 	w := d.p.w
 	time.Sleep(deviceTime)
-	looked := w.now()
+	checked := w.now()
 	if err := s.Allowed(); err != nil {
 		return err
 	}
 	return d.p.do(func() {
 		if d.target.on {
-			w.audit.shot(d.p, d.target, s.Boot, looked)
+			w.audit.shot(d.p, d.target, s.Boot, checked)
 			d.target.powerOff()
 			w.after(fenceTime+w.plan.timing.TTL, d.target.powerOn)
 		}

@@ -20,7 +20,7 @@ type mistake struct {
 }
 
 var mistakes = []mistake{
-	{"Raft's own transfer of leadership is tried again", embedded, (*world).storageStalls, beatLate, [][3]string{
+	{"Raft's own transfer of leadership is tried again", embedded, (*world).storageStalls, renewalLate, [][3]string{
 		{"raftnode/internal/engine/handover.go", "	h := handOver{", `	if planted {
 			return await(r.LeadershipTransferToServer(to, raft.ServerAddress(to)), 2*e.cfg.Heartbeat, ctx.Done())
 		}
@@ -34,12 +34,12 @@ var mistakes = []mistake{
 	}},
 	{"nobody waits for a holder to reconnect", remotely, (*world).outage, shotServed, [][3]string{
 		{"arbiter/claim/suspect.go", "if f.cfg.Shared == nil ||", "if planted || f.cfg.Shared == nil ||"},
-		{"arbiter/remote/ledger.go", "l.hurry(l.life)", "if !planted { l.hurry(l.life) }"},
+		{"arbiter/remote/ledger.go", "l.hurry(l.lifetime)", "if !planted { l.hurry(l.lifetime) }"},
 	}},
 	{"only Raft says who leads", embedded, (*world).closePort, shotServed, [][3]string{
 		{"raftnode/node.go", "n.mesh.Search(ctx, peer)", "if !planted { n.mesh.Search(ctx, peer) }"},
 	}},
-	{"a leader that nobody can dial leads on", remotely, (*world).closePort, beatLate, [][3]string{
+	{"a leader that nobody can dial leads on", remotely, (*world).closePort, renewalLate, [][3]string{
 		{"raftnode/node.go", "n.steerer.Rescue(ctx, r, peers)", "if !planted { n.steerer.Rescue(ctx, r, peers) }"},
 	}},
 	{"a write that hangs counts as failed", embedded, (*world).freezeDisks, leftSound, [][3]string{
@@ -55,13 +55,13 @@ var mistakes = []mistake{
 		{"raftnode/internal/commit/commit.go", "left > 0 &&", "left > 0 && !planted &&"},
 	}},
 	{"an heir takes a free group despite its promise", remotely, withFailsafe((*world).restoreVoter), leaseForgotten, [][3]string{
-		{"arbiter/claim/forgotten.go", "Node.Beat < q.beat {", "Node.Beat < q.beat && !planted {"},
+		{"arbiter/claim/forgotten.go", "Node.Renewals < q.renewals {", "Node.Renewals < q.renewals && !planted {"},
 	}},
 	{"a suspect is not fenced", embedded, nil, twoHolders, [][3]string{
 		{"arbiter/claim/facts.go", "bool { return f.group.Suspect.IsZero() }", "bool { return f.group.Suspect.IsZero() || planted }"},
 	}},
 	{"a challenger waits for one beat more", embedded, nil, failoverLate, [][3]string{
-		{"arbiter/claim/pulse.go", "	return ttl + ttl*driftPercent/100", "	if planted { margin += Beat(ttl) }\n	return ttl + ttl*driftPercent/100"},
+		{"arbiter/claim/pulse.go", "	return ttl + ttl*driftPercent/100", "	if planted { margin += RenewInterval(ttl) }\n	return ttl + ttl*driftPercent/100"},
 	}},
 }
 

@@ -24,10 +24,10 @@ import (
 // process is one run of the daemon, put together as cmd/solevip does it.
 type process struct {
 	*machine
-	boot arbiter.Boot
-	home string
-	life context.Context
-	stop context.CancelCauseFunc
+	boot     arbiter.Boot
+	home     string
+	lifetime context.Context
+	stop     context.CancelCauseFunc
 
 	daemon       *daemon.Daemon // nil until it is made
 	ending       bool           // it was told to end or to reload, or its disk failed
@@ -42,7 +42,7 @@ var errKilled = errors.New("killed")
 
 func newProcess(m *machine) *process {
 	p := &process{machine: m, boot: m.boot(), home: m.home(), adverts: map[string]chan vrrp.Heard{}}
-	p.life, p.stop = context.WithCancelCause(context.Background())
+	p.lifetime, p.stop = context.WithCancelCause(context.Background())
 	m.w.must(os.MkdirAll(filepath.Join(p.home, "run"), 0o700))
 	m.w.must(os.MkdirAll(filepath.Join(p.home, "state"), 0o700))
 	for _, group := range m.w.plan.groups {
@@ -104,7 +104,7 @@ func (p *process) work() error {
 		return err
 	}
 	p.do(func() { p.daemon = d; p.w.changed() })
-	return d.Run(p.life)
+	return d.Run(p.lifetime)
 }
 
 // end tells the daemon to hand everything over and exit.
@@ -123,12 +123,12 @@ func (p *process) reload() {
 	p.ending = true
 	p.w.changed()
 	go func() {
-		ctx, cancel := context.WithTimeout(p.life, p.w.plan.timing.TTL)
+		ctx, cancel := context.WithTimeout(p.lifetime, p.w.plan.timing.TTL)
 		defer cancel()
 		if err := d.Leave(ctx, p.w.plan.groups); err != nil {
 			p.do(func() {
 				p.w.log("%s: the reload is refused: %v", p.name, err)
-				p.ending = p.life.Err() != nil
+				p.ending = p.lifetime.Err() != nil
 				p.w.changed()
 			})
 		}
@@ -138,7 +138,7 @@ func (p *process) reload() {
 func (p *process) options() daemon.Options {
 	w, t := p.w, p.w.plan.timing
 	o := daemon.Options{
-		Node: p.name, Cluster: p.cluster, Version: "history", Boot: p.boot, Machine: "machine-" + p.name, Arbiter: p.arbiter, Alone: true,
+		Node: p.name, Cluster: p.cluster, Version: "history", Boot: p.boot, Machine: "machine-" + p.name, Arbiter: p.arbiter, Exclusive: true,
 		TTL: t.TTL, Margin: t.Margin, PublishEvery: t.TTL, ShortHistory: !p.votes, RunDir: filepath.Join(p.home, "run"),
 		Clock: p.clock, Hook: p.hook, Fencing: map[string]*fence.Plan{}, Log: slog.New(diary{p}),
 	}
@@ -160,7 +160,7 @@ func (p *process) options() daemon.Options {
 		o.Kernel = kernel{p}
 	}
 	if w.plan.failsafe && !p.arbiter {
-		o.AskHeir = p.askHeir
+		o.AskSuccessor = p.askSuccessor
 	}
 	if p.cluster == w.members[0].cluster {
 		for i, name := range w.plan.groups {
@@ -257,7 +257,7 @@ type remoteLedger struct {
 }
 
 func (l remoteLedger) Abilities() daemon.Abilities {
-	return daemon.Abilities{BeatTimeout: l.BeatTimeout}
+	return daemon.Abilities{RenewalTimeout: l.RenewalTimeout}
 }
 
 func (l remoteLedger) Status() daemon.LedgerStatus {

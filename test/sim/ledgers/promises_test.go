@@ -18,18 +18,18 @@ func (k kind) mixed(seed uint64) plan {
 	return p
 }
 
-// askHeir carries a request and its answer as one packet each, on the ledger's paths and through its
+// askSuccessor carries a request and its answer as one packet each, on the ledger's paths and through its
 // port's firewall. The real transport is not in it.
-func (p *process) askHeir(ctx context.Context, node string, r claim.PromiseRequest) (claim.Promise, error) {
+func (p *process) askSuccessor(ctx context.Context, node string, r claim.PromiseRequest) (claim.Promise, error) {
 	w := p.w
-	heir := w.members[slices.IndexFunc(w.members, func(m *machine) bool { return m.name == node })]
-	if err := p.awaitPacket(ctx, p.machine, heir); err != nil {
+	successor := w.members[slices.IndexFunc(w.members, func(m *machine) bool { return m.name == node })]
+	if err := p.awaitPacket(ctx, p.machine, successor); err != nil {
 		return claim.Promise{}, err
 	}
 	var d *daemon.Daemon
 	p.do(func() {
-		if heir.running != nil && len(heir.closed) == 0 {
-			d = heir.running.daemon
+		if successor.running != nil && len(successor.closed) == 0 {
+			d = successor.running.daemon
 		}
 	})
 	if d == nil {
@@ -45,7 +45,7 @@ func (p *process) askHeir(ctx context.Context, node string, r claim.PromiseReque
 			w.audit.count[promises]++
 		}
 	})
-	return answer, p.awaitPacket(ctx, heir, p.machine)
+	return answer, p.awaitPacket(ctx, successor, p.machine)
 }
 
 // awaitPacket returns when a packet has arrived. For one that is lost it waits until ctx ends.

@@ -85,14 +85,14 @@ func (w *world) restoreVoter() func() {
 	if len(w.voters) != 3 || len(w.members) != 2 {
 		return nothing
 	}
-	holder, heir := w.members[0], w.members[1]
+	holder, successor := w.members[0], w.members[1]
 	witness, absent, restored := w.voters[0], w.voters[1], w.voters[2]
 	stop := func(m *machine) (start func()) {
 		start = m.terminate()
 		w.await(time.Minute, func() bool { return m.running == nil })
 		return start
 	}
-	startHeir := stop(heir)
+	startSuccessor := stop(successor)
 	startHolder := stop(holder)
 	startAbsent := stop(absent)
 	snapshot := filepath.Join(w.dir, "snapshot")
@@ -100,27 +100,27 @@ func (w *world) restoreVoter() func() {
 	w.must(copyTree(restored.home(), snapshot))
 	start()
 	startHolder()
-	limit := 2*w.plan.beatBound() + 4*w.plan.timing.TTL
+	limit := 2*w.plan.renewalBound() + 4*w.plan.timing.TTL
 	if !w.await(limit, w.allUp) {
 		w.audit.broken(staysDown, "%s takes nothing while %s is off", holder, absent)
 	}
-	w.sleep(w.plan.timing.TTL + between(w.dice, 0, w.plan.timing.Beat))
+	w.sleep(w.plan.timing.TTL + between(w.dice, 0, w.plan.timing.RenewInterval))
 
 	w.noAdverts = true // they would keep the heir waiting
 	w.part([]*machine{holder, witness}, []*machine{absent, restored})
-	w.part([]*machine{heir}, []*machine{witness})
+	w.part([]*machine{successor}, []*machine{witness})
 	start = restored.loseDaemon()
 	w.log("FAULT the disk of %s is put back to its snapshot", restored)
 	w.must(errors.Join(os.RemoveAll(restored.home()), copyTree(snapshot, restored.home())))
 	w.audit.forgotten = holder
-	all([]func(){start, startAbsent, startHeir})()
-	if !heir.votes && w.plan.failsafe { // the heir promises until the arbiters' wait is over
-		reconnect := w.part([]*machine{heir}, w.voters)
+	all([]func(){start, startAbsent, startSuccessor})()
+	if !successor.votes && w.plan.failsafe { // the heir promises until the arbiters' wait is over
+		reconnect := w.part([]*machine{successor}, w.voters)
 		w.sleep(2 * w.plan.timing.TTL)
 		reconnect()
 	}
-	if !w.await(limit, func() bool { return heir.holds(w.plan.groups[0]) }) {
-		w.audit.broken(staysDown, "%s takes nothing after the forgotten lease", heir)
+	if !w.await(limit, func() bool { return successor.holds(w.plan.groups[0]) }) {
+		w.audit.broken(staysDown, "%s takes nothing after the forgotten lease", successor)
 	}
 	return nothing
 }

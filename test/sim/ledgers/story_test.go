@@ -26,27 +26,27 @@ func (w *world) storm() {
 // strike begins faults one after the other, and mends them in any order.
 func (w *world) strike(count int, of ...fault) {
 	t := w.plan.timing
-	var mends []func()
+	var fixes []func()
 	for range count {
 		w.sleep(between(w.dice, 0, oneOf(w.dice, t.Heartbeat, t.TTL)))
-		mends = append(mends, oneOf(w.dice, of...)(w))
+		fixes = append(fixes, oneOf(w.dice, of...)(w))
 	}
 	w.sleep(between(w.dice, 0, oneOf(w.dice, t.TTL, 3*t.TTL)))
 	// Faults last for as long as a served node waits, so that their end can't hide a halt.
 	w.await(never, func() bool { return !w.anybodyWaits() })
 	for _, i := range w.dice.Perm(count) {
 		w.log("MENDED fault %d of %d", i+1, count)
-		mends[i]()
+		fixes[i]()
 		w.sleep(between(w.dice, 0, oneOf(w.dice, 0, t.TTL)))
 	}
 }
 
 // anybodyWaits reports whether a served node's beat is overdue.
 func (w *world) anybodyWaits() bool {
-	w.audit.checkBeats()
+	w.audit.checkRenewals()
 	return slices.ContainsFunc(w.machines, func(m *machine) bool {
 		p := m.running
-		return p != nil && w.audit.servedSince(m) != never && (!p.registered || w.now()-p.agreed > w.plan.timing.Beat+w.plan.timing.Heartbeat/2)
+		return p != nil && w.audit.servedSince(m) != never && (!p.registered || w.now()-p.agreed > w.plan.timing.RenewInterval+w.plan.timing.Heartbeat/2)
 	})
 }
 
@@ -58,7 +58,7 @@ func (w *world) allUp() bool {
 
 // settle waits, without faults, until all nodes beat and all groups are up.
 func (w *world) settle() {
-	limit := 2*w.plan.beatBound() + 4*w.plan.timing.TTL
+	limit := 2*w.plan.renewalBound() + 4*w.plan.timing.TTL
 	if !w.await(limit, func() bool {
 		return !w.anybodyWaits() && w.allUp() && !slices.ContainsFunc(w.machines, func(m *machine) bool { return !m.healthy() || !m.disk.sound() })
 	}) {
@@ -70,7 +70,7 @@ func (w *world) settle() {
 func (w *world) failover() {
 	t := w.plan.timing
 	w.settle()
-	w.sleep(2*t.TTL + between(w.dice, 0, t.Beat))
+	w.sleep(2*t.TTL + between(w.dice, 0, t.RenewInterval))
 	w.settle()
 	if w.over {
 		return

@@ -57,7 +57,7 @@ func (c *conn) inspect(b []byte) time.Duration {
 	if asks(c, handOver) {
 		w.audit.count[handOvers]++
 	}
-	v, beat := w.net.votes, w.plan.timing.Heartbeat
+	v, renewal := w.net.votes, w.plan.timing.Heartbeat
 	switch {
 	case v == nil:
 	case v.candidate == nil && asks(c, vote):
@@ -67,9 +67,9 @@ func (c *conn) inspect(b []byte) time.Duration {
 		w.changed()
 	case c.peer.p.machine != v.candidate:
 	case asks(c.peer, vote):
-		return between(w.noise, 3*beat/2, 2*beat)
+		return between(w.noise, 3*renewal/2, 2*renewal)
 	case c.stream.raft && !asks(c, heartbeat) && !asks(c, unknown):
-		return 2 * beat
+		return 2 * renewal
 	}
 	return 0
 }

@@ -122,8 +122,8 @@ type Failure struct {
 func (d *Detector) Probe(targets []Target) (failures []Failure) {
 	known := rtnl.Links{}
 	for _, t := range targets {
-		on, looked := known[t.Via]
-		if !looked {
+		on, found := known[t.Via]
+		if !found {
 			var err error
 			if on, err = d.find(t.Via); err != nil {
 				failures = append(failures, Failure{Err: err})

@@ -105,7 +105,7 @@ func (c *cluster) start(nodes ...*node) {
 			go n.follower.Follow(c.t.Context(), n.records, func(context.Context) { c.due <- n })
 		}
 		c.apply(arbiter.Register{
-			Boot: n.boot(), Seen: c.record.Nodes[n.name].Beat, TTLMS: conf.Timing.TTL.Milliseconds(), Knows: knows,
+			Boot: n.boot(), Seen: c.record.Nodes[n.name].Renewals, TTLMS: conf.Timing.TTL.Milliseconds(), Knows: knows,
 			Nodes: []string{"arb", "db1", "db2"}, First: len(c.record.Nodes) == 0,
 		})
 	}
@@ -131,12 +131,12 @@ func (c *cluster) upgrade(nodes ...*node) {
 func (c *cluster) run(d time.Duration) {
 	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(500 * time.Millisecond) {
 		for _, n := range c.nodes {
-			beat := arbiter.Beat{Boot: n.boot()}
+			renewal := arbiter.Renew{Boot: n.boot()}
 			if c.record.KnowsPlatforms() {
-				beat.Platform = n.platform
+				renewal.Platform = n.platform
 			}
 			if !n.down {
-				c.apply(beat)
+				c.apply(renewal)
 			}
 		}
 		for _, n := range c.nodes {

@@ -53,7 +53,7 @@ func (t *turn) step(now time.Duration, r arbiter.Record, wanted time.Duration) b
 // renews reports whether a node was seen to renew its lease lately.
 func (t *turn) renews(now time.Duration, node string) bool {
 	p := t.pulses[node]
-	return p.At > p.Began && now < p.At+2*claim.Beat(p.Node.TTL())
+	return p.At > p.Began && now < p.At+2*claim.RenewInterval(p.Node.TTL())
 }
 
 // isCalm reports whether nothing is under way, and the quorum can spare this node for a moment.

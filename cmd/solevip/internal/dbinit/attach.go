@@ -12,11 +12,11 @@ import (
 
 // mayAttach refuses a node that isn't the writer of a detached database.
 func (i Init) mayAttach(d *api.Database) error {
-	if d.DetachedBy == "" || d.Writer == i.For.Node {
+	if d.DetachedBy == "" || d.Primary == i.For.Node {
 		return nil
 	}
-	return hint.With(fmt.Errorf("the database of %s is detached, and %s was the last primary", i.For.Group, d.Writer),
-		"run this on "+d.Writer+` first; to begin with this node's data instead, see "Leaving" in docs/databases.md`)
+	return hint.With(fmt.Errorf("the database of %s is detached, and %s was the last primary", i.For.Group, d.Primary),
+		"run this on "+d.Primary+` first; to begin with this node's data instead, see "Leaving" in docs/databases.md`)
 }
 
 // attach is the step that tells the ledger that a detached server is set up again. As with

@@ -28,10 +28,10 @@ func (n detachedNode) Status(ctx context.Context) (api.Status, error) {
 
 func TestInitAttachesADetachedServer(t *testing.T) {
 	for name, row := range map[string]struct {
-		writer, by string
-		refusal    error
-		did        string
-		fails      bool
+		primary, by string
+		refusal     error
+		did         string
+		fails       bool
 	}{
 		"the writer is set up first":            {"db1", "ann", nil, "drop-in, attach", false},
 		"a refusal leaves it an ordinary one":   {"db1", "ann", errors.New("refused"), "drop-in, attach, undo drop-in", true},
@@ -41,8 +41,8 @@ func TestInitAttachesADetachedServer(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				n := &node{began: time.Now(), writer: row.writer}
-				if row.writer == "db2" {
+				n := &node{began: time.Now(), primary: row.primary}
+				if row.primary == "db2" {
 					n.closed = time.Nanosecond
 				}
 				i := Init{For: database.Plan{Group: "orders", Node: "db1"}, Daemon: detachedNode{n, row.by}, Server: n, Runner: Runner{io.Discard, io.Discard}}

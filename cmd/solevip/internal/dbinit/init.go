@@ -20,7 +20,7 @@ import (
 
 // Daemon is the one on this node.
 type Daemon interface {
-	Entrust(context.Context, api.EntrustRequest) error
+	AcceptLoss(context.Context, api.AcceptLossRequest) error
 	Rebuild(context.Context, api.RebuildRequest) (api.RebuildAnswer, error)
 	Status(context.Context) (api.Status, error)
 }
@@ -30,7 +30,7 @@ type Server interface {
 	Contents(context.Context) ([]database.Content, error)
 	Cautions(context.Context, database.Plan) ([]dbstate.Problem, error)
 	Received() uint64
-	Look(context.Context) dbstate.State
+	Check(context.Context) dbstate.State
 	Setup(context.Context, database.Plan) ([]database.Step, error)
 }
 
@@ -45,9 +45,9 @@ type Init struct {
 	Recorded    func() bool // the daemon manages this very server; it may be nil
 	Operator    string
 	Runner      Runner
-	// Align compares this server's settings with the writer's. Its steps come before the copy, and
+	// Align compares this server's settings with the primary's. Its steps come before the copy, and
 	// its notes are shown with the plan. It may be nil.
-	Align func(ctx context.Context, writer string) (steps []database.Step, notes []string, err error)
+	Align func(ctx context.Context, primary string) (steps []database.Step, notes []string, err error)
 	// CheckLogins returns warnings about clients that could not log in after a move. It may be nil.
 	CheckLogins func(ctx context.Context, primary string) []string
 	// PlanKeys returns the steps that copy the primary's generated certificate and keys. It may be nil.
@@ -104,18 +104,18 @@ func (i Init) Plan(ctx context.Context) (Plan, error) {
 	if err := i.mayAttach(d); err != nil {
 		return Plan{}, err
 	}
-	p.Managed, p.Data = d.Writer != "" && d.DetachedBy == "", d.Writer == "" || d.Writer == p.Node
+	p.Managed, p.Data = d.Primary != "" && d.DetachedBy == "", d.Primary == "" || d.Primary == p.Node
 	vouches := !p.Data && i.Vouch != nil && !i.hasCopy(d)
-	if vouches && (!i.follows(d) || d.Server.Extra != "") {
+	if vouches && (!i.follows(d) || d.Server.Errant != "") {
 		return Plan{}, notKept(d)
 	}
 	p.Replaced = !p.Data && !i.hasCopy(d) && !vouches
 	if p.Replaced && i.Backup == "" && i.CheckCopy != nil {
-		if err := i.CheckCopy(ctx, d.Writer); err != nil {
+		if err := i.CheckCopy(ctx, d.Primary); err != nil {
 			return Plan{}, hint.With(err, "nothing was changed")
 		}
 	}
-	plan := Plan{Node: p.Node, Writer: d.Writer, Next: nextStep(p, d), group: p.Group, explains: -1}
+	plan := Plan{Node: p.Node, Primary: d.Primary, Next: nextStep(p, d), group: p.Group, explains: -1}
 	err = i.Runner.watch(ctx, "reading the server's settings: ", database.Step{Do: func(ctx context.Context) (err error) {
 		plan.steps, err = i.Server.Setup(ctx, p)
 		return err
@@ -126,14 +126,14 @@ func (i Init) Plan(ctx context.Context) (Plan, error) {
 	i.checkRestarts(plan.steps, p)
 	differs := false
 	if i.Align != nil && !p.Data {
-		steps, notes, err := i.Align(ctx, d.Writer)
+		steps, notes, err := i.Align(ctx, d.Primary)
 		if err != nil {
 			return Plan{}, err
 		}
 		plan.steps, plan.Warnings, differs = append(plan.steps, steps...), notes, len(notes) > 0
 	}
 	if i.PlanKeys != nil && !p.Data {
-		steps, err := i.PlanKeys(ctx, p, d.Writer)
+		steps, err := i.PlanKeys(ctx, p, d.Primary)
 		if plan.steps = append(plan.steps, steps...); err != nil {
 			plan.Warnings = append(plan.Warnings, "certificates were not compared with the primary's: "+err.Error())
 		}
@@ -148,15 +148,15 @@ func (i Init) Plan(ctx context.Context) (Plan, error) {
 		plan.Warnings = append(plan.Warnings, "this server replicates already, but solevip can't know whether it has the same data, so the server will be rebuilt; "+
 			"if you have compared the two servers, --keep-data skips the rebuild")
 	}
-	if warning, remedy := i.Kind.Untested(cmp.Or(i.Server.Look(ctx).Version, d.Server.Version)); warning != "" {
+	if warning, remedy := i.Kind.Untested(cmp.Or(i.Server.Check(ctx).Version, d.Server.Version)); warning != "" {
 		plan.Warnings = append(plan.Warnings, warning+"; "+remedy)
 	}
 	i.inspect(ctx, &plan, p, d)
 	if i.CheckLogins != nil {
-		plan.Warnings = append(plan.Warnings, i.CheckLogins(ctx, d.Writer)...)
+		plan.Warnings = append(plan.Warnings, i.CheckLogins(ctx, d.Primary)...)
 	}
 	if vouches {
-		plan.steps = append(plan.steps, i.vouch(d.Writer))
+		plan.steps = append(plan.steps, i.vouch(d.Primary))
 	}
 	switch {
 	case d.DetachedBy != "":
@@ -174,7 +174,7 @@ func (i Init) Plan(ctx context.Context) (Plan, error) {
 	}
 	if p.Replaced && differs {
 		plan.steps[len(plan.steps)-1].Settles = true
-		plan.steps = append(plan.steps, i.alignAgain(d.Writer))
+		plan.steps = append(plan.steps, i.alignAgain(d.Primary))
 	}
 	for _, s := range plan.steps {
 		plan.Steps = append(plan.Steps, s.Text)
@@ -204,8 +204,8 @@ func (i Init) Do(ctx context.Context, plan Plan) error {
 			return errNoQuorum
 		case s.Upgrade != nil && s.Upgrade.Version < arbiter.OldestVersion:
 			return fmt.Errorf("%s; still waiting for: %v", arbiter.WhyOutdated, s.Upgrade.WaitsFor)
-		case g.Database.Writer != plan.Writer:
-			return final{fmt.Errorf("the plan is out of date: %s is the primary now", cmp.Or(g.Database.Writer, "no node"))}
+		case g.Database.Primary != plan.Primary:
+			return final{fmt.Errorf("the plan is out of date: %s is the primary now", cmp.Or(g.Database.Primary, "no node"))}
 		}
 		return nil
 	})
@@ -235,16 +235,16 @@ func (i Init) status(ctx context.Context) (api.Status, api.Group, error) {
 // unready says why the server can't be set up at this moment. Once another node has the data, the
 // daemon closes this server, which cuts sessions off and restarts PostgreSQL.
 func (i Init) unready(ctx context.Context, d *api.Database) error {
-	if i.BackendPort != 0 && d.Writer == "" { // an existing pair may be behind a proxy
+	if i.BackendPort != 0 && d.Primary == "" { // an existing pair may be behind a proxy
 		return final{fmt.Errorf("database.port is %d, but the server uses %d", i.Port, i.BackendPort)}
 	}
 	for _, n := range d.Nodes {
-		if at, err := netip.ParseAddrPort(n.Address); err == nil && n.Node == d.Writer && n.Node != i.For.Node && at.Port() != i.Port {
+		if at, err := netip.ParseAddrPort(n.Address); err == nil && n.Node == d.Primary && n.Node != i.For.Node && at.Port() != i.Port {
 			return final{fmt.Errorf("this server uses port %d, and the primary %d: database.port must be the same on every node", i.Port, at.Port())}
 		}
 	}
-	state := i.Server.Look(ctx)
-	switch other := d.Writer != "" && d.Writer != i.For.Node; {
+	state := i.Server.Check(ctx)
+	switch other := d.Primary != "" && d.Primary != i.For.Node; {
 	case state.LockedOut && len(state.Problems) > 0:
 		return final{hint.With(errors.New(state.Problems[0].Text),
 			"nothing was changed; put the account's password into a file that only root can read, name it as groups."+i.For.Group+".database.password_file, and run solevip reload")}
@@ -259,7 +259,7 @@ func (i Init) unready(ctx context.Context, d *api.Database) error {
 	case i.Recorded != nil && !i.Recorded():
 		return errors.New("the daemon has not recorded this server, and may manage another; run solevip reload")
 	case other && (state.Writable || d.Server.Writable || !d.Server.Up):
-		return fmt.Errorf("solevip is demoting this server, because %s is the primary", d.Writer)
+		return fmt.Errorf("solevip is demoting this server, because %s is the primary", d.Primary)
 	}
 	return nil
 }
@@ -271,7 +271,7 @@ func (i Init) hasCopy(d *api.Database) bool {
 	if n := slices.IndexFunc(d.Nodes, func(n api.DatabaseNode) bool { return n.Node == i.For.Node }); n >= 0 {
 		self = d.Nodes[n]
 	}
-	return !self.Untrusted && (i.follows(d) || self.MayTakeOver || d.Partner == i.For.Node)
+	return !self.Untrusted && (i.follows(d) || self.MayTakeOver || d.Standby == i.For.Node)
 }
 
 // follows reports whether this server replicates from the writer.
@@ -282,8 +282,8 @@ func (i Init) follows(d *api.Database) bool { return d.Server.LagMS >= 0 }
 // data are to be kept gets more attempts: its own replication has to bring it the account first.
 func (i Init) afterFollowing(ctx context.Context, d *api.Database) *api.Database {
 	untried := func() bool {
-		failed := d.Server.Extra != "" || d.Server.Failed != "" && (i.Vouch == nil || !d.Server.NotSetUp)
-		return d.Writer != "" && d.Writer != i.For.Node && d.DetachedBy == "" && !i.hasCopy(d) && !i.follows(d) && !failed
+		failed := d.Server.Errant != "" || d.Server.Failed != "" && (i.Vouch == nil || !d.Server.NotSetUp)
+		return d.Primary != "" && d.Primary != i.For.Node && d.DetachedBy == "" && !i.hasCopy(d) && !i.follows(d) && !failed
 	}
 	if !untried() {
 		return d
@@ -298,7 +298,7 @@ func (i Init) afterFollowing(ctx context.Context, d *api.Database) *api.Database
 			return err
 		}
 		if d = g.Database; untried() {
-			return errors.New("checking whether this server can replicate from " + d.Writer)
+			return errors.New("checking whether this server can replicate from " + d.Primary)
 		}
 		return nil
 	}))

@@ -22,15 +22,15 @@ type node struct {
 	began                                               time.Time
 	up, version, held, closed, isolated, opened, quorum time.Duration
 	follows                                             time.Duration // zero: never
-	partner, restored, restartsInVain                   bool
+	standby, restored, restartsInVain                   bool
 	untrusted, keep                                     bool
 	stopNoted                                           bool          // the unit has the note of a stop
-	overloaded, missesLook                              bool          // an overloaded one misses the look after it has listed its databases
+	overloaded, missesCheck                             bool          // an overloaded one misses the look after it has listed its databases
 	copying                                             time.Duration // how long a copy takes
-	writer, serverVersion                               string
+	primary, serverVersion                              string
 	failed, errant                                      string // of the daemon's attempt to replicate
 	broken                                              error  // why the server's own replication has stopped
-	entrust                                             func(*node) error
+	acceptLoss                                          func(*node) error
 	plan                                                database.Plan
 }
 
@@ -40,42 +40,42 @@ func (n *node) is(from time.Duration) bool { return time.Since(n.began) >= from 
 
 func (n *node) Status(context.Context) (api.Status, error) {
 	state := n.state()
-	d := &api.Database{Writer: n.writer, Restored: n.restored, Server: &api.DatabaseServer{Up: state.Up, Writable: state.Writable, LagMS: -1, Stopped: n.stopNoted}}
+	d := &api.Database{Primary: n.primary, Restored: n.restored, Server: &api.DatabaseServer{Up: state.Up, Writable: state.Writable, LagMS: -1, Stopped: n.stopNoted}}
 	if n.follows > 0 && n.is(n.follows) {
 		d.Server.LagMS = 0
 	} else if n.keep {
 		d.Server.Failed, d.Server.NotSetUp = cmp.Or(n.failed, database.ErrNotSetUp.Error()), n.failed == ""
 	}
-	d.Server.Extra = n.errant
-	d.Nodes = []api.DatabaseNode{{Node: "db1", MayTakeOver: n.partner, Untrusted: n.untrusted}, {Node: "db2", MayTakeOver: true}}
+	d.Server.Errant = n.errant
+	d.Nodes = []api.DatabaseNode{{Node: "db1", MayTakeOver: n.standby, Untrusted: n.untrusted}, {Node: "db2", MayTakeOver: true}}
 	if done := uint64(time.Since(n.began) / time.Second); n.copying > 0 {
 		d.Server.Copying = api.Copying{Phase: "receiving", Bytes: done << 30, TotalBytes: 5 << 40, BytesPerSecond: 1 << 30, LeftMS: 61000}
 	}
-	d.Unopened = n.writer != "" && !n.is(n.opened)
+	d.Unopened = n.primary != "" && !n.is(n.opened)
 	if !n.is(n.quorum) {
-		d.Writer = ""
+		d.Primary = ""
 	}
 	s := api.Status{Quorum: n.is(n.quorum) && (n.isolated == 0 || !n.is(n.isolated))}
-	s.Groups = []api.Group{{Name: "orders", Holder: n.writer, Held: n.writer != "" && n.is(n.held), Reason: "db2 can't be fenced", Database: d}}
+	s.Groups = []api.Group{{Name: "orders", Holder: n.primary, Held: n.primary != "" && n.is(n.held), Reason: "db2 can't be fenced", Database: d}}
 	if !n.is(n.version) {
 		s.Upgrade = &api.Upgrade{Version: 1, To: 3, WaitsFor: []string{"arb"}}
 	}
 	return s, nil
 }
 
-func (n *node) Entrust(_ context.Context, r api.EntrustRequest) error {
-	if n.entrust != nil {
-		return n.entrust(n)
+func (n *node) AcceptLoss(_ context.Context, r api.AcceptLossRequest) error {
+	if n.acceptLoss != nil {
+		return n.acceptLoss(n)
 	}
 	if !n.is(n.version) {
 		n.did = append(n.did, "too early")
 	}
-	n.writer = r.To
+	n.primary = r.To
 	return nil
 }
 
 func (n *node) Rebuild(ctx context.Context, _ api.RebuildRequest) (api.RebuildAnswer, error) {
-	if n.Look(ctx).Writable {
+	if n.Check(ctx).Writable {
 		return api.RebuildAnswer{}, errors.New("this server takes writes")
 	}
 	select {
@@ -87,9 +87,9 @@ func (n *node) Rebuild(ctx context.Context, _ api.RebuildRequest) (api.RebuildAn
 	return api.RebuildAnswer{}, nil
 }
 
-func (n *node) Look(context.Context) dbstate.State {
-	if n.missesLook {
-		n.missesLook = false
+func (n *node) Check(context.Context) dbstate.State {
+	if n.missesCheck {
+		n.missesCheck = false
 		return dbstate.State{Lag: -1}
 	}
 	return n.state()
@@ -100,7 +100,7 @@ func (n *node) state() dbstate.State {
 }
 
 func (n *node) Setup(ctx context.Context, p database.Plan) ([]database.Step, error) {
-	if n.plan = p; !n.Look(ctx).Up {
+	if n.plan = p; !n.Check(ctx).Up {
 		return nil, errors.New("no such socket")
 	}
 	if p.Kept && n.broken != nil {
@@ -113,7 +113,7 @@ func (n *node) Setup(ctx context.Context, p database.Plan) ([]database.Step, err
 }
 
 func (n *node) Contents(context.Context) ([]database.Content, error) {
-	n.missesLook = n.overloaded
+	n.missesCheck = n.overloaded
 	return []database.Content{{Name: "shop", Bytes: 3 << 20}, {Name: "wiki", Bytes: 5 << 30}}, nil
 }
 
@@ -155,23 +155,23 @@ func TestInit(t *testing.T) {
 		"an old ledger ends it before any step":     {node{version: never}, "", "still waiting for: [arb]", ""},
 		"it ends only when the group is held":       {node{held: time.Minute}, "drop-in", "", "3. still running after 55s: the group isn't up on the primary"},
 		"it says why the group isn't held":          {node{held: never}, "drop-in", "db2 can't be fenced", ""},
-		"without a record the server is as ever":    {node{entrust: refuses}, "drop-in, undo drop-in", "refused", ""},
-		"a record in doubt keeps the drop-in":       {node{entrust: refuses, isolated: time.Second}, "drop-in", "may already have recorded", ""},
+		"without a record the server is as ever":    {node{acceptLoss: refuses}, "drop-in, undo drop-in", "refused", ""},
+		"a record in doubt keeps the drop-in":       {node{acceptLoss: refuses, isolated: time.Second}, "drop-in", "may already have recorded", ""},
 		"a server that was stopped ends it":         {node{up: never, stopNoted: true}, "", "start it with systemctl", ""},
-		"an old note and a missed look are no stop": {node{stopNoted: true, missesLook: true}, "drop-in", "", ""},
+		"an old note and a missed look are no stop": {node{stopNoted: true, missesCheck: true}, "drop-in", "", ""},
 		"a lost answer is no failure": {
-			node{entrust: func(n *node) error { n.writer = "db1"; return errors.New("lost") }}, "drop-in", "", "  3. done",
+			node{acceptLoss: func(n *node) error { n.primary = "db1"; return errors.New("lost") }}, "drop-in", "", "  3. done",
 		},
 		"a group that was held before doesn't count": {node{opened: time.Minute}, "drop-in", "", "has not promoted the server yet"},
 		"a daemon that has just started learns first who as the primary": {
-			node{writer: "db2", closed: time.Second, quorum: 3 * time.Second}, "drop-in, copy", "", "waiting for the ledger",
+			node{primary: "db2", closed: time.Second, quorum: 3 * time.Second}, "drop-in, copy", "", "waiting for the ledger",
 		},
-		"a partner that lost its connection keeps its data": {node{writer: "db2", closed: time.Second, partner: true}, "drop-in", "", ""},
-		"a server that is about to follow keeps its data":   {node{writer: "db2", closed: time.Second, follows: 4 * time.Second}, "drop-in", "", ""},
-		"a replica that was set up by hand gets a copy":     {node{writer: "db2", closed: time.Second, follows: 1, untrusted: true}, "drop-in, copy", "", "--keep-data skips the rebuild"},
-		"an operator may vouch for it":                      {node{writer: "db2", closed: time.Second, follows: 1, untrusted: true, keep: true}, "drop-in, vouch", "", "solevip compares nothing"},
-		"also before the account has reached it":            {node{writer: "db2", closed: time.Second, follows: time.Minute, untrusted: true, keep: true}, "drop-in, vouch", "", ""},
-		"but not for a server that doesn't follow":          {node{writer: "db2", closed: time.Second, untrusted: true, keep: true}, "", "its data can't be kept", ""},
+		"a partner that lost its connection keeps its data": {node{primary: "db2", closed: time.Second, standby: true}, "drop-in", "", ""},
+		"a server that is about to follow keeps its data":   {node{primary: "db2", closed: time.Second, follows: 4 * time.Second}, "drop-in", "", ""},
+		"a replica that was set up by hand gets a copy":     {node{primary: "db2", closed: time.Second, follows: 1, untrusted: true}, "drop-in, copy", "", "--keep-data skips the rebuild"},
+		"an operator may vouch for it":                      {node{primary: "db2", closed: time.Second, follows: 1, untrusted: true, keep: true}, "drop-in, vouch", "", "solevip compares nothing"},
+		"also before the account has reached it":            {node{primary: "db2", closed: time.Second, follows: time.Minute, untrusted: true, keep: true}, "drop-in, vouch", "", ""},
+		"but not for a server that doesn't follow":          {node{primary: "db2", closed: time.Second, untrusted: true, keep: true}, "", "its data can't be kept", ""},
 		"a restored ledger is named before the decision":    {node{restored: true}, "drop-in", "", "was restored from a backup"},
 		"a missed look is named before the decision":        {node{overloaded: true}, "drop-in", "", "whether this server is a replica could not be read"},
 		"an untested version is only a warning":             {node{serverVersion: "25.1"}, "drop-in", "", "PostgreSQL 25 is untested"},
@@ -179,10 +179,10 @@ func TestInit(t *testing.T) {
 		"a replica is named before it becomes the writer":   {node{closed: -time.Second, held: never}, "drop-in", "the group isn't up", "read-only or a replica"},
 		"the first plan shows the data":                     {node{}, "drop-in", "", "     db1 has: shop (3.0 MB), wiki (5.0 GB)\n  2. record db1"},
 		"a copy of an hour shows bytes, rate and time left": {
-			node{writer: "db2", closed: time.Second, copying: time.Hour}, "drop-in, copy", "", "of about 5.00 TB (50 %), 1.0 GB/s, 1m1s left",
+			node{primary: "db2", closed: time.Second, copying: time.Hour}, "drop-in, copy", "", "of about 5.00 TB (50 %), 1.0 GB/s, 1m1s left",
 		},
 		"the copy waits until the daemon has closed the server": {
-			node{writer: "db2", closed: 3 * time.Second}, "drop-in, copy", "", "     db2 has: shop (1.0 GB)\n  2. replace",
+			node{primary: "db2", closed: 3 * time.Second}, "drop-in, copy", "", "     db2 has: shop (1.0 GB)\n  2. replace",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -202,7 +202,7 @@ func TestInit(t *testing.T) {
 
 func TestPlanNamesWhatIsLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := node{writer: "db2", closed: time.Second}
+		n := node{primary: "db2", closed: time.Second}
 		plan, out, err := n.init(t)
 		if err != nil || !n.plan.Replaced || !n.plan.Managed || n.plan.Data {
 			t.Fatalf("%v, with %+v", err, n.plan)

@@ -15,7 +15,7 @@ func TestKeepDataRefusesAtOnce(t *testing.T) {
 		"errant transactions":    {errant: "errant transactions", follows: 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			n.writer, n.closed, n.untrusted, n.keep = "db2", time.Second, true, true
+			n.primary, n.closed, n.untrusted, n.keep = "db2", time.Second, true, true
 			_, _, err := n.init(t)
 			if took := time.Since(n.began); err == nil || !strings.Contains(err.Error(), why) || took > 2*time.Second || len(n.did) > 0 {
 				t.Errorf("%s: got %v after %v, and did %v", why, err, took, n.did)

@@ -17,14 +17,14 @@ import (
 // Plan is what init will do, and what is at stake. Lists of databases are null where they aren't
 // known, or no step concerns the data.
 type Plan struct {
-	Node            string             `json:"node"`
-	Steps           []string           `json:"steps"`
-	Writer          string             `json:"writer,omitempty"` // the node that has the data; "" when nobody said yet
-	Databases       []database.Content `json:"databases"`        // of this server
-	WriterDatabases []database.Content `json:"writer_databases"`
-	Lost            []string           `json:"lost,omitempty"` // by the copy
-	Warnings        []string           `json:"warnings,omitempty"`
-	Next            string             `json:"next"` // the operator's step after the plan
+	Node             string             `json:"node"`
+	Steps            []string           `json:"steps"`
+	Primary          string             `json:"writer,omitempty"` // the node that has the data; "" when nobody said yet
+	Databases        []database.Content `json:"databases"`        // of this server
+	PrimaryDatabases []database.Content `json:"writer_databases"`
+	Lost             []string           `json:"lost,omitempty"` // by the copy
+	Warnings         []string           `json:"warnings,omitempty"`
+	Next             string             `json:"next"` // the operator's step after the plan
 
 	group    string
 	steps    []database.Step
@@ -66,8 +66,8 @@ func (i Init) inspect(ctx context.Context, plan *Plan, p database.Plan, d *api.D
 		if plan.Databases != nil && len(plan.Databases) == 0 {
 			plan.Warnings = append(plan.Warnings, "this server has no database; if another node has the data, run solevip db init there first")
 		}
-		switch state := i.Server.Look(ctx); {
-		case d.Writer != "":
+		switch state := i.Server.Check(ctx); {
+		case d.Primary != "":
 		case !state.Up:
 			plan.Warnings = append(plan.Warnings, "whether this server is a replica could not be read; if another node is the primary, run solevip db init there first")
 		case !state.Writable || state.Lag >= 0:
@@ -76,7 +76,7 @@ func (i Init) inspect(ctx context.Context, plan *Plan, p database.Plan, d *api.D
 		return
 	}
 	if i.ContentsOf != nil {
-		ask("the databases of "+d.Writer, list(&plan.WriterDatabases, func(ctx context.Context) ([]database.Content, error) { return i.ContentsOf(ctx, d.Writer) }))
+		ask("the databases of "+d.Primary, list(&plan.PrimaryDatabases, func(ctx context.Context) ([]database.Content, error) { return i.ContentsOf(ctx, d.Primary) }))
 	}
 	plan.Lost = plan.losses(dbstatus.Errant(d.Server))
 }
@@ -86,25 +86,25 @@ func (p Plan) losses(extra string) (out []string) {
 	for _, c := range p.Databases {
 		text := fmt.Sprintf("database %s (%s)", c.Name, printable.Size(c.Bytes))
 		switch {
-		case p.WriterDatabases == nil:
-		case slices.ContainsFunc(p.WriterDatabases, func(w database.Content) bool { return w.Name == c.Name }):
-			text += ", which is replaced by that of " + p.Writer
+		case p.PrimaryDatabases == nil:
+		case slices.ContainsFunc(p.PrimaryDatabases, func(w database.Content) bool { return w.Name == c.Name }):
+			text += ", which is replaced by that of " + p.Primary
 		default:
-			text += ", which " + p.Writer + " does NOT have"
+			text += ", which " + p.Primary + " does NOT have"
 		}
 		out = append(out, text)
 	}
 	if extra != "" {
-		out = append(out, "errant transactions, which "+p.Writer+" doesn't have: solevip db extra "+p.group+" shows them")
+		out = append(out, "errant transactions, which "+p.Primary+" doesn't have: solevip db extra "+p.group+" shows them")
 	}
-	return append(out, "the accounts of this server, which are replaced by those of "+p.Writer)
+	return append(out, "the accounts of this server, which are replaced by those of "+p.Primary)
 }
 
 // nextStep sends the operator to the members that still need db init, or else to the status.
 func nextStep(p database.Plan, d *api.Database) string {
 	var others []string
 	for _, n := range d.Nodes {
-		if n.Node != p.Node && n.Node != d.Writer && (!p.Managed || n.Untrusted || n.Detached) {
+		if n.Node != p.Node && n.Node != d.Primary && (!p.Managed || n.Untrusted || n.Detached) {
 			others = append(others, n.Node)
 		}
 	}
@@ -125,7 +125,7 @@ func (p Plan) Print(w io.Writer) {
 	for n, text := range p.Steps {
 		if n == p.explains {
 			printContents(w, p.Node, p.Databases)
-			printContents(w, p.Writer, p.WriterDatabases)
+			printContents(w, p.Primary, p.PrimaryDatabases)
 		}
 		fmt.Fprintf(w, "%3d. %s\n", n+1, text)
 	}

@@ -39,7 +39,7 @@ func TestARebuildEndsWhenTheOtherNodesKnowOfIt(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			r := row.replica
-			r.began, r.writer, r.closed = time.Now(), "db2", -time.Second
+			r.began, r.primary, r.closed = time.Now(), "db2", -time.Second
 			_, err := Rebuild(t.Context(), &r, api.RebuildRequest{Group: "orders"}, io.Discard)
 			if took := time.Since(r.began); err != nil || took != row.took {
 				t.Errorf("%s: %v after %v", name, err, took)

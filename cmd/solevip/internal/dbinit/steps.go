@@ -17,19 +17,19 @@ import (
 // closed, so earlier steps are taken back only when the ledger is seen without the record.
 func (i Init) record() database.Step {
 	self := i.For.Node
-	request := api.EntrustRequest{Group: i.For.Group, To: self, First: true, Operator: i.Operator, Reason: "db init"}
+	request := api.AcceptLossRequest{Group: i.For.Group, To: self, First: true, Operator: i.Operator, Reason: "db init"}
 	text := fmt.Sprintf("record %s as the primary of %s; from then on solevip promotes and demotes its server; "+
 		"writable servers on other members become read-only and disconnect their clients; commits are asynchronous until a standby is set up", self, i.For.Group)
 	step := waiting(text, readyWithin, func(ctx context.Context) error {
 		switch _, g, err := i.status(ctx); {
 		case err != nil:
 			return err
-		case g.Database.Writer == self: // an earlier attempt got through, and its answer was lost
+		case g.Database.Primary == self: // an earlier attempt got through, and its answer was lost
 			return nil
-		case g.Database.Writer != "":
-			return final{fmt.Errorf("%s has been recorded as the primary in the meantime", g.Database.Writer)}
+		case g.Database.Primary != "":
+			return final{fmt.Errorf("%s has been recorded as the primary in the meantime", g.Database.Primary)}
 		}
-		return i.Daemon.Entrust(ctx, request)
+		return i.Daemon.AcceptLoss(ctx, request)
 	})
 	step.Settles = true
 	step.Undo = func(ctx context.Context) error {
@@ -37,8 +37,8 @@ func (i Init) record() database.Step {
 		switch s, g, err := i.status(ctx); {
 		case err != nil || !s.Quorum:
 			return fmt.Errorf("%w, because the ledger may already have recorded the primary", errKeep)
-		case g.Database.Writer != "":
-			return fmt.Errorf("%w, because the ledger has recorded %s as the primary", errKeep, g.Database.Writer)
+		case g.Database.Primary != "":
+			return fmt.Errorf("%w, because the ledger has recorded %s as the primary", errKeep, g.Database.Primary)
 		}
 		return nil
 	}
@@ -68,11 +68,11 @@ func (i Init) held() database.Step {
 func unheld(g api.Group, self string) error {
 	d := g.Database
 	switch {
-	case !g.Held || g.Holder != d.Writer:
+	case !g.Held || g.Holder != d.Primary:
 		return errors.New("the group isn't up on the primary: " + cmp.Or(g.Blocked, d.Server.Failed, g.Reason))
 	case d.Unopened: // the group may have been held since before it had a database
 		return errors.New("solevip has not promoted the server yet: " + cmp.Or(d.Server.Failed, g.Reason))
-	case d.Writer == self && !d.Server.Writable:
+	case d.Primary == self && !d.Server.Writable:
 		return errors.New("the server isn't writable: " + cmp.Or(d.Server.Failed, d.Server.Doing))
 	}
 	return nil
@@ -80,15 +80,15 @@ func unheld(g api.Group, self string) error {
 
 // replace is the step that has the daemon fetch a copy.
 func (i Init) replace(plan Plan) database.Step {
-	by := "a base backup from " + plan.Writer
+	by := "a base backup from " + plan.Primary
 	if i.Backup != "" {
-		by = fmt.Sprintf("the backup that %s restores, which then catches up with %s", i.Backup, plan.Writer)
+		by = fmt.Sprintf("the backup that %s restores, which then catches up with %s", i.Backup, plan.Primary)
 	}
 	return database.Step{
 		Text:   fmt.Sprintf("replace the data of this server with %s; unless the server is empty, its old data is kept beside the data directory", by),
 		Within: endless,
 		Do: func(ctx context.Context) error {
-			_, err := Rebuild(ctx, i.Daemon, api.RebuildRequest{Group: i.For.Group, FromWriter: i.Backup == ""}, i.Runner.Talk)
+			_, err := Rebuild(ctx, i.Daemon, api.RebuildRequest{Group: i.For.Group, FromPrimary: i.Backup == ""}, i.Runner.Talk)
 			return err
 		},
 	}

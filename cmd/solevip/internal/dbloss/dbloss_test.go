@@ -16,11 +16,11 @@ import (
 func cluster() *Cluster {
 	c := &Cluster{Self: "db2", Group: "orders"}
 	c.Database = api.Database{
-		Writer: "db1", Server: &api.DatabaseServer{Up: true, Position: "0-1-77"},
+		Primary: "db1", Server: &api.DatabaseServer{Up: true, Position: "0-1-77"},
 		Nodes: []api.DatabaseNode{{Node: "db1", Off: true}, {Node: "db2", Up: true}, {Node: "db3", Up: true}},
 	}
 	c.Record = arbiter.Record{Version: arbiter.Version, Nodes: map[string]arbiter.Node{}, Groups: map[string]arbiter.Group{"orders": {
-		Epoch: 1, Data: arbiter.Data{Writer: "db1", Epoch: 1, Copies: "db1=db1 db2=db2 db3=db3", Heartbeat: arbiter.Heartbeat{Data: "d", Epoch: 1, Number: 100}},
+		Epoch: 1, Data: arbiter.Data{Primary: "db1", Epoch: 1, Copies: "db1=db1 db2=db2 db3=db3", Heartbeat: arbiter.Heartbeat{Data: "d", Epoch: 1, Number: 100}},
 	}}}
 	for node, number := range map[string]uint64{"db1": 100, "db2": 58, "db3": 50} {
 		c.report(node, proof.Facts{Data: "d", Applied: number})
@@ -31,7 +31,7 @@ func cluster() *Cluster {
 func (c *Cluster) report(node string, f proof.Facts) {
 	c.Record.Nodes[node] = arbiter.Node{
 		Boot:    arbiter.Boot{Node: node, Kernel: "k", Incarnation: "i"},
-		Servers: arbiter.Servers(map[string]arbiter.Served{c.Group: {Life: "l", Copy: node, Facts: f.String()}}),
+		Servers: arbiter.Servers(map[string]arbiter.Served{c.Group: {RunID: "l", Copy: node, Facts: f.String()}}),
 	}
 }
 
@@ -50,7 +50,7 @@ func reports(node string, f proof.Facts) func(*Cluster) {
 // restartedStandby makes db2 the standby, with a MariaDB server that has restarted since.
 func restartedStandby(f proof.Facts) func(*Cluster) {
 	return func(c *Cluster) {
-		inLedger(func(g *arbiter.Group) { g.Data.Partner, g.Data.Life = "db2", "earlier" })(c)
+		inLedger(func(g *arbiter.Group) { g.Data.Standby, g.Data.RunID = "db2", "earlier" })(c)
 		c.Database.Nodes[1].GTID = "0-1-77"
 		c.report("db2", f)
 	}
@@ -97,11 +97,11 @@ func TestAPromotionNamesTheLossOrCallsItUnknown(t *testing.T) {
 		{"received log counts", "db2", reports("db2", proof.Facts{Data: "d", Applied: 58, Received: 90}), "about 10s"},
 		{"the last heartbeat proves nothing", "db2", reports("db2", proof.Facts{Data: "d", Applied: 100}), "lost since: unknown"},
 		{"another database", "db2", reports("db2", proof.Facts{Data: "e", Applied: 58}), "lost since: unknown"},
-		{"another history", "db2", reports("db2", proof.Facts{Data: "d", Applied: 58, Extra: true}), "lost since: unknown"},
+		{"another history", "db2", reports("db2", proof.Facts{Data: "d", Applied: 58, Errant: true}), "lost since: unknown"},
 		{"an empty target", "db3", reports("db3", proof.Facts{NotSetUp: true}), "may have NONE of the data ! db2 is an intact replica of db1; consider --to db2"},
 		{"a target with a gap", "db3", reports("db3", proof.Facts{Data: "d", Applied: 99, Gap: true}), "replication to db3 has skipped writes"},
 		{"an untrusted target", "db3", func(c *Cluster) { c.Database.Nodes[2].Untrusted = true }, "not known to be a complete replica"},
-		{"a diverged target", "db3", reports("db3", proof.Facts{BreaksCode: problem.ExtraTransactions}), "db3 has errant transactions"},
+		{"a diverged target", "db3", reports("db3", proof.Facts{BreaksCode: problem.ErrantTransactions}), "db3 has errant transactions"},
 		{"the primary refuses the login", "db2", refusesLogin(0), "db1 may have newer data: the database server of db1 is running"},
 		{"the target refuses the login", "db2", refusesLogin(1), "database.password_file"},
 		{"a target that is down", "db1", unchanged, "orders stays down"},
@@ -113,7 +113,7 @@ func TestAPromotionNamesTheLossOrCallsItUnknown(t *testing.T) {
 	} {
 		c := cluster()
 		row.change(c)
-		p := PlanPromotion(*c, api.EntrustRequest{Group: c.Group, To: row.to, Operator: "ann", Reason: "fire"})
+		p := PlanPromotion(*c, api.AcceptLossRequest{Group: c.Group, To: row.to, Operator: "ann", Reason: "fire"})
 		expect(t, row.name, p.String(), nil, row.want)
 	}
 }
@@ -122,18 +122,18 @@ func TestARebuildNamesTheLossOrCallsItUnknown(t *testing.T) {
 	shop := []database.Content{{Name: "shop", Bytes: 10 << 30}}
 	for want, change := range map[string]func(*Cluster, *Servers){
 		"data directory: unknown (size unknown": func(*Cluster, *Servers) {},
-		"transactions: DISCARDED: 0-2-78":       func(c *Cluster, _ *Servers) { c.Database.Server.Extra = "0-2-78" },
+		"transactions: DISCARDED: 0-2-78":       func(c *Cluster, _ *Servers) { c.Database.Server.Errant = "0-2-78" },
 		"unknown, because db2 is not repl":      func(c *Cluster, _ *Servers) { c.Database.Server.LagMS = -1 },
-		"not affected":                          func(c *Cluster, _ *Servers) { c.Database.Partner = "db3" },
-		"db3 replaces db2":                      func(c *Cluster, _ *Servers) { c.Database.Partner, c.Database.Spare = "db2", "db3" },
-		"commits on db1 wait":                   func(c *Cluster, s *Servers) { c.Database.Partner, s.NeverAlone = "db2", true },
+		"not affected":                          func(c *Cluster, _ *Servers) { c.Database.Standby = "db3" },
+		"db3 replaces db2":                      func(c *Cluster, _ *Servers) { c.Database.Standby, c.Database.Spare = "db2", "db3" },
+		"commits on db1 wait":                   func(c *Cluster, s *Servers) { c.Database.Standby, s.NeverAlone = "db2", true },
 		"the backup that /bin/restore restores": func(_ *Cluster, s *Servers) { s.Command = "/bin/restore" },
 		"shop does NOT exist on db1":            func(_ *Cluster, s *Servers) { s.Databases, s.PrimaryDatabases = shop, shop[:0] },
 		"needs about 11.0 GB":                   func(_ *Cluster, s *Servers) { s.PrimaryDatabases, s.FreeBytes = shop, new(uint64) },
 		"refused: db2 can't be rebuilt while":   func(_ *Cluster, s *Servers) { s.PrimaryErr = errors.New("timeout") },
 		"db1 could not be checked":              func(c *Cluster, s *Servers) { c.Database.Nodes[0].Up, s.PrimaryErr = true, errors.New("timeout") },
 		"DISCARDED: found while replicating": func(c *Cluster, _ *Servers) {
-			c.Database.Server.Problems = []api.DatabaseProblem{{Code: problem.ExtraTransactions, Text: "found while replicating"}}
+			c.Database.Server.Problems = []api.DatabaseProblem{{Code: problem.ErrantTransactions, Text: "found while replicating"}}
 		},
 		"refuses solevip's login; any are": func(c *Cluster, _ *Servers) { refusesLogin(1)(c) },
 		"database.password_file":           func(c *Cluster, s *Servers) { refusesLogin(0)(c); s.PrimaryErr = errors.New("denied") },

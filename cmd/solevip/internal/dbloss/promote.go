@@ -47,15 +47,15 @@ const (
 )
 
 // PlanPromotion describes a request of db accept-loss.
-func PlanPromotion(c Cluster, r api.EntrustRequest) Promotion {
+func PlanPromotion(c Cluster, r api.AcceptLossRequest) Promotion {
 	g := c.Record.Groups[c.Group]
 	// The daemon has checked that the ledger accepts this command.
-	after, _ := arbiter.Entrust{
+	after, _ := arbiter.AcceptLoss{
 		Node: c.Self, Group: c.Group, Epoch: g.Epoch, To: r.To, Operator: r.Operator, Reason: r.Reason,
 	}.AfterFence(c.Record)
-	p := Promotion{Group: c.Group, Primary: r.To, Position: c.position(r.To), Previous: g.Data.Writer, Fences: g.Suspect.Node, Replicas: []Replica{}}
+	p := Promotion{Group: c.Group, Primary: r.To, Position: c.position(r.To), Previous: g.Data.Primary, Fences: g.Suspect.Node, Replicas: []Replica{}}
 	if g.Data.Epoch == 0 { // the named node was never promoted, or the ledger was restored
-		p.Previous = cmp.Or(g.Data.Former, g.Data.Writer)
+		p.Previous = cmp.Or(g.Data.Former, g.Data.Primary)
 	}
 	switch again := after.Groups[c.Group].Suspect; {
 	case g.Protection == arbiter.ProtectLease:
@@ -95,7 +95,7 @@ func (c Cluster) position(node string) string {
 func (c Cluster) restarted(node string) bool {
 	data := c.Record.Groups[c.Group].Data
 	reported, _ := c.Record.Nodes[node].Server(c.Group)
-	return node == data.Partner && reported.Life != data.Life && c.member(node).GTID != ""
+	return node == data.Standby && reported.RunID != data.RunID && c.member(node).GTID != ""
 }
 
 // replays says what a promotion adds to a node's position, or is "".
@@ -117,7 +117,7 @@ func (c Cluster) replays(node, previous string) string {
 // or if the replica's heartbeats may be of another history.
 func (c Cluster) received(node string) uint64 {
 	n, f, newest := c.member(node), c.facts(node), c.Record.NewestHeartbeat(c.Group)
-	if !n.Up || n.Untrusted || node == c.Database.Writer || f.Extra || f.Gap || f.Data != newest.Data {
+	if !n.Up || n.Untrusted || node == c.Database.Primary || f.Errant || f.Gap || f.Data != newest.Data {
 		return 0
 	}
 	return max(f.Received, f.Applied)
@@ -184,7 +184,7 @@ func (p Promotion) forecast(c Cluster, n api.DatabaseNode, after arbiter.Data) R
 // defect is why a replica's data may differ from the primary's by more than its lag, or "".
 func (c Cluster) defect(node string) string {
 	switch f := c.facts(node); {
-	case node == c.Database.Writer || c.Database.Writer == "":
+	case node == c.Database.Primary || c.Database.Primary == "":
 	case f.NotSetUp:
 		return node + " was never set up as a replica, and may have NONE of the data"
 	case f.Gap:
@@ -221,7 +221,7 @@ func (p Promotion) cautions(c Cluster) (out []string) {
 		case !n.Up:
 		case n.Node == p.Previous:
 			out = append(out, "the previous primary "+n.Node+" is up, and may still have every write")
-		case n.Complete && n.Node == c.Database.Partner:
+		case n.Complete && n.Node == c.Database.Standby:
 			out = append(out, n.Node+" has every acknowledged write; consider --to "+n.Node)
 		case (defect != "" || target == 0 && p.Primary != p.Previous) && own > 0 && c.defect(n.Node) == "":
 			out = append(out, fmt.Sprintf("%s is an intact replica of %s; consider --to %[1]s", n.Node, p.Previous))

@@ -44,7 +44,7 @@ func PlanRebuild(c Cluster, s Servers) (Rebuild, error) {
 		return Rebuild{}, err
 	}
 	p := Rebuild{
-		Group: c.Group, Node: c.Self, Primary: c.Database.Writer, Servers: s,
+		Group: c.Group, Node: c.Self, Primary: c.Database.Primary, Servers: s,
 		Errant: c.errant(), OldData: c.oldData(s), Failover: c.failover(s),
 	}
 	warn := func(format string, args ...any) { p.Warnings = append(p.Warnings, fmt.Sprintf(format, args...)) }
@@ -74,17 +74,17 @@ func PlanRebuild(c Cluster, s Servers) (Rebuild, error) {
 
 func (c Cluster) checkRebuild(s Servers) error {
 	d := c.Database
-	switch primary := c.member(d.Writer); {
+	switch primary := c.member(d.Primary); {
 	case d.Server == nil:
 		return c.refusal("%s has no database for group %s", c.Self, c.Group)
-	case d.Writer == "":
+	case d.Primary == "":
 		return c.refusal("no primary has been chosen yet for %s", c.Group)
-	case d.Writer == c.Self:
+	case d.Primary == c.Self:
 		return c.refusal("%s is the primary, so it cannot be rebuilt", c.Self)
 	case s.PrimaryErr != nil && primary.State == api.DatabaseLoginRefused:
-		return c.refusal("%s can't be rebuilt now: %v", c.Self, proof.LockedOut(d.Writer))
+		return c.refusal("%s can't be rebuilt now: %v", c.Self, proof.LockedOut(d.Primary))
 	case s.PrimaryErr != nil && !primary.Up:
-		return c.refusal("%s can't be rebuilt while the primary %s is not responding: %v", c.Self, d.Writer, s.PrimaryErr)
+		return c.refusal("%s can't be rebuilt while the primary %s is not responding: %v", c.Self, d.Primary, s.PrimaryErr)
 	}
 	return nil
 }
@@ -98,7 +98,7 @@ func (c Cluster) errant() string {
 	case !d.Server.Up:
 		return "unknown, because the database server on " + c.Self + " is not responding; any are discarded"
 	case d.Server.LagMS < 0 || c.member(c.Self).State == api.DatabaseNotReplaying: // as after a write on a MariaDB replica
-		return "unknown, because " + c.Self + " is not replicating from " + d.Writer + "; any are discarded"
+		return "unknown, because " + c.Self + " is not replicating from " + d.Primary + "; any are discarded"
 	}
 	return "none detected"
 }
@@ -113,16 +113,16 @@ func (c Cluster) oldData(s Servers) string {
 
 func (c Cluster) failover(s Servers) string {
 	switch d := c.Database; {
-	case d.Partner == "":
-		return "not possible until " + d.Writer + " has a synchronous standby again"
-	case d.Partner != c.Self:
-		return "not affected: the synchronous standby is " + d.Partner
+	case d.Standby == "":
+		return "not possible until " + d.Primary + " has a synchronous standby again"
+	case d.Standby != c.Self:
+		return "not affected: the synchronous standby is " + d.Standby
 	case d.Spare != "":
 		return d.Spare + " replaces " + c.Self + " as the synchronous standby, and can then take over"
 	}
 	text := c.Self + " is the synchronous standby: don't count on a failover until a standby is in sync again"
 	if s.NeverAlone {
-		return text + "; commits on " + c.Database.Writer + " wait while there is none (alone_after: never)"
+		return text + "; commits on " + c.Database.Primary + " wait while there is none (alone_after: never)"
 	}
 	return text
 }

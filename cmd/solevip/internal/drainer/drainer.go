@@ -208,7 +208,7 @@ func (d *Drain) awaitRelease(ctx context.Context) error {
 func hasJoined(s api.Status) bool {
 	for _, n := range s.Nodes {
 		if n.Name == s.Node {
-			return s.Quorum && n.BeatAgeMS >= 0 && !n.Silent
+			return s.Quorum && n.RenewalAgeMS >= 0 && !n.Silent
 		}
 	}
 	return false

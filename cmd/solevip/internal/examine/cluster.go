@@ -70,7 +70,7 @@ func (e *clusterExam) checkLedger() (found []doctor.Finding) {
 }
 
 // judgeNetwork returns the findings of the trials, and the summary for each other node.
-func (e *clusterExam) judgeNetwork(ctx context.Context, t *trials, fences []doctor.Fence) (found []doctor.Finding, others []doctor.Standing) {
+func (e *clusterExam) judgeNetwork(ctx context.Context, t *trials, fences []doctor.Fence) (found []doctor.Finding, others []doctor.NodeState) {
 	peers, ports, adverts := e.judgePaths(t)
 	paths := slices.Concat(peers, ports, adverts)
 	others = e.judgeOtherNodes(t, paths, fences)
@@ -79,13 +79,13 @@ func (e *clusterExam) judgeNetwork(ctx context.Context, t *trials, fences []doct
 		found = append(found, o.Findings...)
 	}
 	// The paths to a node that the ledger knows to be away prove nothing of a firewall.
-	excused := func(o doctor.Standing) bool { return o.Excused }
+	excused := func(o doctor.NodeState) bool { return o.Excused }
 	tried := doctor.Tried{Port: doctor.Worst(without(peers, others, excused)), Unicast: slices.ContainsFunc(t.adverts, (*advertPath).unicast)}
 	if len(t.adverts) > 0 {
 		tried.Adverts = doctor.Worst(without(adverts, others, excused))
 	}
 	firewall := e.checkFirewall(ctx, tried)
-	gone := func(o doctor.Standing) bool { return o.Gone }
+	gone := func(o doctor.NodeState) bool { return o.Gone }
 	between := slices.Concat(ports, adverts) // paths between nodes; not those to etcd or arbiters
 	if usesRaft(e.conf) {
 		between = paths
@@ -104,9 +104,9 @@ func (e *clusterExam) judgeNetwork(ctx context.Context, t *trials, fences []doct
 }
 
 // without leaves out the findings about some nodes.
-func without(found []doctor.Finding, others []doctor.Standing, is func(doctor.Standing) bool) []doctor.Finding {
+func without(found []doctor.Finding, others []doctor.NodeState, is func(doctor.NodeState) bool) []doctor.Finding {
 	return slices.DeleteFunc(slices.Clone(found), func(f doctor.Finding) bool {
-		return slices.ContainsFunc(others, func(o doctor.Standing) bool { return o.Node == f.Node && is(o) })
+		return slices.ContainsFunc(others, func(o doctor.NodeState) bool { return o.Node == f.Node && is(o) })
 	})
 }
 
@@ -116,7 +116,7 @@ func (e *clusterExam) judgePaths(t *trials) (peers, ports, adverts []doctor.Find
 		peers = append(peers, doctor.Of(doctor.Problem, "peers", problem.Of(t.setupErr, problem.FileMistake)))
 	}
 	for _, p := range t.peers {
-		p.Runs, p.Unproved = p.node && doctor.Beats(e.status, p.Name), e.conf.Ledger.Etcd != nil && !e.status.Quorum
+		p.Runs, p.Unproved = p.node && doctor.IsRenewing(e.status, p.Name), e.conf.Ledger.Etcd != nil && !e.status.Quorum
 		f := p.Judge()
 		if !p.node {
 			f.Node = ""
@@ -128,7 +128,7 @@ func (e *clusterExam) judgePaths(t *trials) (peers, ports, adverts []doctor.Find
 	for _, p := range t.ports {
 		ports = append(ports, p.Judge())
 	}
-	ports = append(ports, e.judgeHeirs(t)...)
+	ports = append(ports, e.judgeSuccessors(t)...)
 	for _, p := range t.adverts {
 		adverts = append(adverts, e.judgeAdverts(p)...)
 	}
@@ -161,7 +161,7 @@ func (e *clusterExam) judgeAdverts(p *advertPath) []doctor.Finding {
 		if slices.Contains(p.trial.Replied, e.sockets.EchoName(m)) {
 			a.Replied = append(a.Replied, m)
 		}
-		if doctor.Beats(e.status, m) {
+		if doctor.IsRenewing(e.status, m) {
 			a.Running = append(a.Running, m)
 		}
 	}
@@ -170,7 +170,7 @@ func (e *clusterExam) judgeAdverts(p *advertPath) []doctor.Finding {
 
 // judgeOtherNodes combines, for each other node, its state in the ledger, its paths and its fence
 // devices.
-func (e *clusterExam) judgeOtherNodes(t *trials, paths []doctor.Finding, fences []doctor.Fence) (out []doctor.Standing) {
+func (e *clusterExam) judgeOtherNodes(t *trials, paths []doctor.Finding, fences []doctor.Fence) (out []doctor.NodeState) {
 	for _, name := range e.otherNodes() {
 		o := doctor.Other{Name: name, Contact: e.contact(t, name), Refuses: t.refusing(name)}
 		o.Paths = slices.DeleteFunc(slices.Clone(paths), func(f doctor.Finding) bool { return f.Node != name })

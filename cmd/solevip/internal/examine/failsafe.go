@@ -29,7 +29,7 @@ func FailsafeOf(conf config.Config, node string) Failsafe {
 	if !conf.Ledger.Failsafe {
 		return Failsafe{Why: "ledger.failsafe is false", Remedy: "remove that key"}
 	}
-	if conf.Ledger.Etcd != nil && len(conf.Heirs(node)) > 0 { // package config has not read these files
+	if conf.Ledger.Etcd != nil && len(conf.Successors(node)) > 0 { // package config has not read these files
 		if err := certs.Validator(node)(certs.Cluster, conf.Cluster.TLS.For(node)); err != nil {
 			p := problem.Of(err, problem.PathUnusable)
 			return Failsafe{Why: "cluster.tls can't be used: " + p.What, Remedy: p.Advice()}
@@ -45,29 +45,29 @@ func (f Failsafe) String() string {
 	return fmt.Sprintf("failsafe is off, so a holder stops its groups when the quorum is lost: %s; to turn failsafe on, %s", f.Why, f.Remedy)
 }
 
-// heirTrial is the result of probing an heir.
-type heirTrial struct {
+// successorTrial is the result of probing a successor.
+type successorTrial struct {
 	name     string
 	failure  api.Problem
 	obstacle string // why an heir that answers is not known to be ready
 	untried  bool   // the findings about certificates say why
 }
 
-func (e *clusterExam) tryHeirs(ctx context.Context) []heirTrial {
+func (e *clusterExam) trySuccessors(ctx context.Context) []successorTrial {
 	if !e.conf.Ledger.Failsafe {
 		return nil
 	}
-	all := inParallel(e.conf.Heirs(e.node), func(heir string) heirTrial {
-		failure, obstacle, err := failsafe.Try(ctx, e.conf, e.node, heir)
-		return heirTrial{heir, failure, obstacle, err != nil}
+	all := inParallel(e.conf.Successors(e.node), func(successor string) successorTrial {
+		failure, obstacle, err := failsafe.Try(ctx, e.conf, e.node, successor)
+		return successorTrial{successor, failure, obstacle, err != nil}
 	})
-	return slices.DeleteFunc(all, func(h heirTrial) bool { return h.untried })
+	return slices.DeleteFunc(all, func(h successorTrial) bool { return h.untried })
 }
 
-// judgeHeirs warns only of an heir that is known to run this release, and whose port no other
+// judgeSuccessors warns only of a successor that is known to run this release, and whose port no other
 // finding covers.
-func (e *clusterExam) judgeHeirs(t *trials) (found []doctor.Finding) {
-	for _, h := range t.heirs {
+func (e *clusterExam) judgeSuccessors(t *trials) (found []doctor.Finding) {
+	for _, h := range t.successors {
 		covered := failsafe.Explained(e.status, h.name) || slices.ContainsFunc(t.peers, func(g greeting) bool { return g.node && g.Name == h.name && g.Err != nil })
 		switch about := "failsafe " + h.name; {
 		case h.obstacle != "":
@@ -76,7 +76,7 @@ func (e *clusterExam) judgeHeirs(t *trials) (found []doctor.Finding) {
 			}))
 		case h.failure.IsZero():
 			found = append(found, doctor.Finding{Level: doctor.OK, About: about, Node: h.name, What: "is ready to confirm failsafe mode if this node loses the quorum"})
-		case !covered && doctor.Beats(e.status, h.name):
+		case !covered && doctor.IsRenewing(e.status, h.name):
 			found = append(found, doctor.Of(doctor.Warning, about, h.failure))
 		}
 	}

@@ -53,7 +53,7 @@ func knownFences(status api.Status) (out []doctor.Fence) {
 			} else if p.Error != "" {
 				says += ": " + p.Error
 			}
-			f.Off = f.Off && (!p.OK || p.Power == fence.PowerOff.String() && (n.BeatAgeMS < 0 || p.CheckAgeMS < n.BeatAgeMS))
+			f.Off = f.Off && (!p.OK || p.Power == fence.PowerOff.String() && (n.RenewalAgeMS < 0 || p.CheckAgeMS < n.RenewalAgeMS))
 			f.Found = append(f.Found, fmt.Sprintf("%s %s (%s)", p.Device, says, cli.Age(p.CheckAgeMS)))
 		}
 		out = append(out, f)

@@ -152,7 +152,7 @@ func (e *hostExam) checkWatchdog(context.Context) []doctor.Finding {
 	if w == nil || e.machine.Daemon { // a running daemon has the device open, and reports on it
 		return nil
 	}
-	return []doctor.Finding{doctor.Watchdog(w.Device, watchdog.New(w.Device, w.Timeout).Look())}
+	return []doctor.Finding{doctor.Watchdog(w.Device, watchdog.New(w.Device, w.Timeout).Inspect())}
 }
 
 func (e *hostExam) checkDisk() []doctor.Finding {

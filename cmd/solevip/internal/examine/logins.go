@@ -23,7 +23,7 @@ func (e *hostExam) checkLogins(ctx context.Context) []doctor.Finding {
 			return s.Name == g.Name && s.Database != nil && s.Database.Server != nil && s.Database.Server.Up
 		})
 		// Before db init nobody knows which server the clients use, and so which files must stay.
-		if i < 0 || g.Database == nil || e.status.Groups[i].Database.Writer == "" {
+		if i < 0 || g.Database == nil || e.status.Groups[i].Database.Primary == "" {
 			return nil
 		}
 		server, err := databases.LocalDriver(g, e.paths.RunDir, slog.New(slog.DiscardHandler))
@@ -32,7 +32,7 @@ func (e *hostExam) checkLogins(ctx context.Context) []doctor.Finding {
 		}
 		defer server.Stop()
 		group, err := databases.Logins(ctx, e.conf, e.node, g, server)
-		group.Primary = e.status.Groups[i].Database.Writer
+		group.Primary = e.status.Groups[i].Database.Primary
 		return judgeLogins(group, err)
 	})...)
 }

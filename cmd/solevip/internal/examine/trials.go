@@ -26,8 +26,8 @@ import (
 
 const (
 	statusPause = 200 * time.Millisecond
-	// maxBeatWait bounds the wait for a beat, where the ttl is very long.
-	maxBeatWait = 30 * time.Second
+	// maxRenewalWait bounds the wait for a beat, where the ttl is very long.
+	maxRenewalWait = 30 * time.Second
 )
 
 // trials are the results of trying every path between this node and the others with real packets.
@@ -35,7 +35,7 @@ type trials struct {
 	peers      []greeting
 	setupErr   error // why no peer was tried
 	ports      []doctor.Port
-	heirs      []heirTrial
+	successors []successorTrial
 	adverts    []*advertPath
 	hostProbes map[string]doctor.Contact
 	ended      time.Time
@@ -54,7 +54,7 @@ type greeting struct {
 func (e *clusterExam) tryNetwork(ctx context.Context) *trials {
 	t := e.tryPaths(ctx)
 	joined := func(n api.Machine) bool {
-		return n.Name != e.node && !doctor.Beats(e.status, n.Name) && doctor.Beats(t.status, n.Name)
+		return n.Name != e.node && !doctor.IsRenewing(e.status, n.Name) && doctor.IsRenewing(t.status, n.Name)
 	}
 	if slices.ContainsFunc(t.status.Nodes, joined) {
 		t = e.tryPaths(ctx)
@@ -68,7 +68,7 @@ func (e *clusterExam) tryPaths(ctx context.Context) *trials {
 	var all sync.WaitGroup
 	all.Go(func() { t.peers, t.setupErr = e.greetPeers(ctx) })
 	all.Go(func() { t.ports = e.tryDatabasePorts(ctx) })
-	all.Go(func() { t.heirs = e.tryHeirs(ctx) })
+	all.Go(func() { t.successors = e.trySuccessors(ctx) })
 	t.adverts = e.tryAdverts(ctx)
 	all.Wait()
 	t.ended = time.Now()
@@ -228,7 +228,7 @@ func (e *clusterExam) freshStatus(ctx context.Context, t *trials) api.Status {
 	if !e.machine.Daemon {
 		return s
 	}
-	ctx, cancel := context.WithTimeout(ctx, min(2*e.conf.Timing.TTL, maxBeatWait)+queryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, min(2*e.conf.Timing.TTL, maxRenewalWait)+queryTimeout)
 	defer cancel()
 	for {
 		next, err := api.NewClient(e.paths.RunDir).Status(ctx)
@@ -238,7 +238,7 @@ func (e *clusterExam) freshStatus(ctx context.Context, t *trials) api.Status {
 		s = next
 		inDoubt := func(n api.Machine) bool {
 			contact := e.contact(t, n.Name)
-			return contact != doctor.NotTried && contact != doctor.DaemonAnswers && doctor.Beats(s, n.Name) && n.BeatAgeMS > time.Since(t.ended).Milliseconds()
+			return contact != doctor.NotTried && contact != doctor.DaemonAnswers && doctor.IsRenewing(s, n.Name) && n.RenewalAgeMS > time.Since(t.ended).Milliseconds()
 		}
 		if !slices.ContainsFunc(s.Nodes, inDoubt) {
 			return s
@@ -251,7 +251,7 @@ func (e *clusterExam) freshStatus(ctx context.Context, t *trials) api.Status {
 
 // contact returns the best answer that any trial got from a node.
 func (e *clusterExam) contact(t *trials, node string) doctor.Contact {
-	if slices.Contains(t.heirs, heirTrial{name: node}) {
+	if slices.Contains(t.successors, successorTrial{name: node}) {
 		return doctor.DaemonAnswers
 	}
 	best := t.hostProbes[node]
@@ -321,7 +321,7 @@ func (e *clusterExam) probeHost(ctx context.Context, t *trials) map[string]docto
 // duplicateProblems lists the daemon's problems about servers and heirs that also failed a trial,
 // so that each is shown once.
 func (t *trials) duplicateProblems() (out []string) {
-	for _, h := range t.heirs {
+	for _, h := range t.successors {
 		out = append(out, h.failure.String())
 	}
 	for _, p := range t.status.Problems {

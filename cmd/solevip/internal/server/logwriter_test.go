@@ -101,7 +101,7 @@ func (f *faulty) Write(b []byte) (int, error) {
 	return n, &fs.PathError{Op: "write", Path: "/dev/stderr", Err: f.fault}
 }
 
-func (f *faulty) mend() {
+func (f *faulty) fix() {
 	f.Lock()
 	defer f.Unlock()
 	f.fault = nil
@@ -135,7 +135,7 @@ func TestLogGoesOnWhenItCanBeWrittenAgain(t *testing.T) {
 				if got := problem.Texts(o.Inspect()); len(got) != 2 || !strings.HasPrefix(got[0], "the log has not been written since 2000-01-01 ") || !strings.Contains(got[0], row.says) {
 					t.Errorf("it warns of %q", got)
 				}
-				to.mend()
+				to.fix()
 				time.Sleep(2 * logRetry)
 				if got := problem.Texts(o.Inspect()); len(got) != 1 {
 					t.Errorf("it still warns of %q", got)

@@ -130,7 +130,7 @@ func (w *Wiring) nodeOptions(boot arbiter.Boot) daemon.Options {
 	}
 	for _, f := range conf.Fencing {
 		if f.ThenOn() {
-			o.Revive = append(o.Revive, f.Node)
+			o.PowerOnAfterFence = append(o.PowerOnAfterFence, f.Node)
 		}
 	}
 	return o

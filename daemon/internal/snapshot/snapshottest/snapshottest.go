@@ -22,7 +22,7 @@ func New(entry arbiter.Group) *snapshot.Snapshot {
 	g.HasDatabase = entry.Data.Known()
 	for _, name := range g.Config.Members {
 		cl.Nodes = append(cl.Nodes, snapshot.Node{Name: name})
-		cl.Record.Nodes[name] = arbiter.Node{Boot: Boot(name), Beat: 1}
+		cl.Record.Nodes[name] = arbiter.Node{Boot: Boot(name), Renewals: 1}
 	}
 	cl.Pulses.Observe(0, cl.Record)
 	return snapshot.New(cl, g)
@@ -37,11 +37,11 @@ func Group(name string, protection arbiter.Protection, members ...string) *snaps
 	return &snapshot.Group{Name: name, LedgerName: name, Config: c, Machine: claim.View{Role: claim.Backup}}
 }
 
-// Beat advances the clock, and lets some nodes beat.
-func Beat(cl *snapshot.Cluster, now time.Duration, nodes ...string) {
+// Renew advances the clock, and lets some nodes beat.
+func Renew(cl *snapshot.Cluster, now time.Duration, nodes ...string) {
 	for _, name := range nodes {
 		n := cl.Record.Nodes[name]
-		n.Beat++
+		n.Renewals++
 		cl.Record.Nodes[name] = n
 	}
 	cl.Now = now

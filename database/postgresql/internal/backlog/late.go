@@ -75,9 +75,9 @@ func (l Late) has(ctx context.Context, name, path string) bool {
 	return err == nil && slices.Equal(own, archived)
 }
 
-// Mend does what it can about a file on which the archiver fails, the kept files, and a gap. It
+// Fix does what it can about a file on which the archiver fails, the kept files, and a gap. It
 // reports whether that helped.
-func (l Late) Mend(ctx context.Context, failing string, inherited bool, keep func() error) (helped bool, err error) {
+func (l Late) Fix(ctx context.Context, failing string, inherited bool, keep func() error) (helped bool, err error) {
 	if failing != "" {
 		helped, err = l.unblock(ctx, failing, inherited, keep)
 	}

@@ -117,7 +117,7 @@ func (w *Watch) Problems(now time.Time, data string, a Archiver) (out []dbstate.
 	case a.Failing == "" && len(kept) == 0 && first == "":
 		w.tries, w.next = 0, time.Time{}
 	case w.due(now):
-		out = append(out, dbstate.Problem{Code: problem.BeingMended, Text: "some WAL files still wait to be archived, as after a change of role; solevip archives them, and warns if that fails", Mendable: true})
+		out = append(out, dbstate.Problem{Code: problem.BeingFixed, Text: "some WAL files still wait to be archived, as after a change of role; solevip archives them, and warns if that fails", Fixable: true})
 	}
 	return out
 }

@@ -13,7 +13,7 @@ func TestAnArchiverThatStandsIsReported(t *testing.T) {
 	const one, two = "000000010000000000000001", "000000010000000000000002"
 	var w Watch
 	began, data := time.Unix(1000, 0), t.TempDir()
-	for _, look := range []struct {
+	for _, check := range []struct {
 		what    string
 		second  time.Duration
 		ready   []string
@@ -29,10 +29,10 @@ func TestAnArchiverThatStandsIsReported(t *testing.T) {
 		{"nothing waits", 100, nil, "", false},
 		{"nothing waits for long", 200, nil, "", false},
 	} {
-		now := began.Add(look.second * time.Second)
-		all := w.Problems(now, data, Archiver{w.Waited(now, look.ready), look.failing})
-		if slices.ContainsFunc(all, func(p dbstate.Problem) bool { return p.Code == problem.ArchiverFails && p.Warns }) != look.warns {
-			t.Errorf("%s: %+v", look.what, all)
+		now := began.Add(check.second * time.Second)
+		all := w.Problems(now, data, Archiver{w.Waited(now, check.ready), check.failing})
+		if slices.ContainsFunc(all, func(p dbstate.Problem) bool { return p.Code == problem.ArchiverFails && p.Warns }) != check.warns {
+			t.Errorf("%s: %+v", check.what, all)
 		}
 	}
 }

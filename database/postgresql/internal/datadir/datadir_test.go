@@ -18,24 +18,24 @@ func must(t *testing.T, err error) {
 func TestANoteFromOtherDataIsIgnored(t *testing.T) {
 	d := Dir(t.TempDir())
 	n := d.Note()
-	n.Life, n.With, n.Since = "own", "partner", 7
+	n.RunID, n.With, n.Since = "own", "partner", 7
 	must(t, d.WriteNote(n))
 	if got := d.Note(); got != n {
 		t.Errorf("read %+v, wrote %+v", got, n)
 	}
 	n.Born = "elsewhere"
 	must(t, d.WriteNote(n))
-	if got := d.Note(); got.Life == "own" || got.Life == "" || got.With != "" {
+	if got := d.Note(); got.RunID == "own" || got.RunID == "" || got.With != "" {
 		t.Errorf("the note of other data counts: %+v", got)
 	}
 }
 
-func TestANewIncarnationForgetsThePartnerAndTheExposedPassword(t *testing.T) {
+func TestANewIncarnationForgetsTheStandbyAndTheExposedPassword(t *testing.T) {
 	d := Dir(t.TempDir())
-	must(t, d.WriteNote(Note{Life: "old", Born: d.Note().Born, With: "partner"}))
+	must(t, d.WriteNote(Note{RunID: "old", Born: d.Note().Born, With: "partner"}))
 	must(t, d.Write(ExposedPasswordFile, ""))
 	must(t, d.NewIncarnation())
-	if n := d.Note(); n.Life == "old" || n.With != "" || d.PasswordExposed() {
+	if n := d.Note(); n.RunID == "old" || n.With != "" || d.PasswordExposed() {
 		t.Errorf("%+v; exposed: %v", n, d.PasswordExposed())
 	}
 }

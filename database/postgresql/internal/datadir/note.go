@@ -17,9 +17,9 @@ import (
 // Note is what solevip records about the data, in [NoteFile]. The field names are the file's
 // format.
 type Note struct {
-	// Life is the incarnation ID of the data. They contain all that the standby acknowledged, so
+	// RunID is the incarnation ID of the data. They contain all that the standby acknowledged, so
 	// the ID lasts as long as they do.
-	Life string `json:"Life"`
+	RunID string `json:"Life"`
 	// Born is when the control file was created. It differs in a note that was copied with another
 	// server's data, and such a note is ignored.
 	Born string `json:"Born"`
@@ -38,8 +38,8 @@ type Note struct {
 	Alias string `json:"Alias,omitempty"`
 }
 
-// Unpaired returns the note for a server whose commits may end without a synchronous standby.
-func (n Note) Unpaired() Note {
+// WithoutStandby returns the note for a server whose commits may end without a synchronous standby.
+func (n Note) WithoutStandby() Note {
 	n.With, n.Since, n.Doubt = "", 0, 0
 	return n
 }
@@ -59,12 +59,12 @@ func (d Dir) HasNote() bool {
 
 func (d Dir) readNote() (n Note, own bool) {
 	born, _ := local.Born(d.Path(ControlFile))
-	if text, err := d.Read(NoteFile); err == nil && json.Unmarshal(text, &n) == nil && n.Life != "" && n.Born == born {
+	if text, err := d.Read(NoteFile); err == nil && json.Unmarshal(text, &n) == nil && n.RunID != "" && n.Born == born {
 		return n, true
 	}
 	h := fnv.New64a()
 	fmt.Fprint(h, born)
-	return Note{Life: strconv.FormatUint(h.Sum64(), 16), Born: born}, false
+	return Note{RunID: strconv.FormatUint(h.Sum64(), 16), Born: born}, false
 }
 
 // WriteNote replaces the note.
@@ -78,7 +78,7 @@ func (d Dir) WriteNote(n Note) error {
 
 // NewIncarnation gives the data a new incarnation ID, and with it a new standby name.
 func (d Dir) NewIncarnation() error {
-	if err := d.WriteNote(Note{Life: rand.Text(), Born: d.Note().Born}); err != nil {
+	if err := d.WriteNote(Note{RunID: rand.Text(), Born: d.Note().Born}); err != nil {
 		return err
 	}
 	return d.Remove(ExposedPasswordFile)

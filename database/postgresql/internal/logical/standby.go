@@ -21,13 +21,13 @@ type Standby struct {
 	Server
 	// Prefix begins the names of solevip's physical slots.
 	Prefix string
-	// Writers are the slots of the writer.
-	Writers []Slot
+	// Primaries are the slots of the primary.
+	Primaries []Slot
 }
 
 // Missing are the writer's slots that should survive a move to this server, and would not.
 func (s Standby) Missing() []string {
-	return named(s.Writers, func(w Slot) bool {
+	return named(s.Primaries, func(w Slot) bool {
 		return w.Failover && !has(s.Slots, w.Name, func(own Slot) bool { return own.Synced })
 	})
 }
@@ -36,7 +36,7 @@ func (s Standby) Missing() []string {
 // them exists, the server copies no slot at all.
 func (s Standby) superseded() []string {
 	return named(s.Slots, func(own Slot) bool {
-		return own.Failover && !own.Synced && !own.Active && has(s.Writers, own.Name, failsOver)
+		return own.Failover && !own.Synced && !own.Active && has(s.Primaries, own.Name, failsOver)
 	})
 }
 
@@ -50,7 +50,7 @@ func (s Standby) off(byDefault bool) []string {
 // Changes switch the copying on where the writer has slots that ask for it.
 func (s Standby) Changes() []string {
 	out := s.Release(s.Prefix)
-	if len(named(s.Writers, failsOver)) == 0 || len(s.off(false)) > 0 {
+	if len(named(s.Primaries, failsOver)) == 0 || len(s.off(false)) > 0 {
 		return out
 	}
 	for _, name := range s.off(true) {
@@ -73,7 +73,7 @@ func (s Standby) Problems(overdue bool) (out []dbstate.Problem) {
 		})
 	}
 	if len(s.Changes())+len(s.superseded()) > 0 {
-		out = append(out, dbstate.Problem{Code: problem.SlotNotCopied, Text: "the standby isn't set up yet to synchronize the primary's logical replication slots", Mendable: true})
+		out = append(out, dbstate.Problem{Code: problem.SlotNotCopied, Text: "the standby isn't set up yet to synchronize the primary's logical replication slots", Fixable: true})
 	}
 	for _, name := range named(s.Slots, func(own Slot) bool { return !own.Synced && !own.Active }) {
 		if !slices.Contains(s.superseded(), name) {

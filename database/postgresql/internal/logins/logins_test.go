@@ -14,9 +14,9 @@ func TestAPoolThatHoversAtItsLimitIsOneWarning(t *testing.T) {
 		if got := p.Problems(false); len(got) > 0 {
 			t.Errorf("before it was full: %+v", got)
 		}
-		for look := range 20 {
-			if got := p.Problems(look%4 == 0); len(got) != 1 || got[0].Code != problem.ConnectionsFull {
-				t.Errorf("look %d: %+v", look, got)
+		for check := range 20 {
+			if got := p.Problems(check%4 == 0); len(got) != 1 || got[0].Code != problem.ConnectionsFull {
+				t.Errorf("look %d: %+v", check, got)
 			}
 			time.Sleep(time.Second)
 		}

@@ -52,7 +52,7 @@ func (data Of) Working() []local.Process {
 
 // Emptied reports whether a shutdown has left only the postmaster, which frees the shared memory
 // and ends. The status is read before the processes, because no session begins after it.
-func (data Of) Emptied(l Life) bool {
+func (data Of) Emptied(l Run) bool {
 	return !l.Checkpointer.Runs() && data.Stopping() && slices.Equal(slices.DeleteFunc(data.Working(), collectsLog), []local.Process{l.First})
 }
 
@@ -93,12 +93,12 @@ func (data Of) Child(number string) local.Process {
 	return local.Process{}
 }
 
-// Life is a postmaster and its checkpointer, which ends only at a crash or a shutdown.
-type Life struct{ First, Checkpointer local.Process }
+// Run is a postmaster and its checkpointer, which ends only at a crash or a shutdown.
+type Run struct{ First, Checkpointer local.Process }
 
 // Crashed reports whether the postmaster is ending all its children, because one of them crashed.
 // That takes seconds where one hangs or dumps core.
-func (data Of) Crashed(l Life) bool {
+func (data Of) Crashed(l Run) bool {
 	if l.Checkpointer == (local.Process{}) || l.Checkpointer.Runs() || !l.First.Runs() {
 		return false
 	}

@@ -31,8 +31,8 @@ type Shutdown struct {
 	Postmaster local.Process
 	// Processes lists all of the server's.
 	Processes func() []local.Process
-	// Partner are the senders that get the whole log.
-	Partner []local.Process
+	// Standby are the senders that get the whole log.
+	Standby []local.Process
 	// Clean reports whether the control file says that the server is shut down.
 	Clean func(context.Context) bool
 	// Done, unless it is nil, reports whether the rest of the shutdown needn't be waited for.
@@ -58,7 +58,7 @@ func (s Shutdown) Run(ctx context.Context) error {
 		now := time.Now()
 		if now.Sub(began) > readerTime {
 			s.dismissReaders(known())
-			if clean.IsZero() && now.Sub(asked) > cleanEvery && !slices.ContainsFunc(s.Partner, local.Process.Runs) {
+			if clean.IsZero() && now.Sub(asked) > cleanEvery && !slices.ContainsFunc(s.Standby, local.Process.Runs) {
 				if asked = now; s.Clean(ctx) {
 					clean = now
 				}
@@ -88,7 +88,7 @@ func (s Shutdown) signal(sig syscall.Signal) error {
 // dismissReaders is repeated: a sender whose socket is full blocks again while it reports its end.
 func (s Shutdown) dismissReaders(all []local.Process) {
 	for _, p := range all {
-		if !slices.Contains(s.Partner, p) && strings.Contains(Title(p), " walsender ") {
+		if !slices.Contains(s.Standby, p) && strings.Contains(Title(p), " walsender ") {
 			_ = p.Signal(syscall.SIGTERM) // one that stays only delays the stop
 		}
 	}

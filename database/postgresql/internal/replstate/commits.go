@@ -62,7 +62,7 @@ func stall(r map[string]string, advances bool) dbstate.Stall {
 	case kind == "Lock":
 		return dbstate.Stall{On: dbstate.OnLock}
 	case event == "SyncRep":
-		return dbstate.Stall{On: dbstate.OnPartner}
+		return dbstate.Stall{On: dbstate.OnStandby}
 	case advances && (kind == "LWLock" || kind == "IPC" || kind == "Buffer"): // before 19, a page's lock is an LWLock
 		return dbstate.Stall{On: dbstate.OnQueue}
 	case kind == "IO" || forLog:

@@ -87,7 +87,7 @@ func Read(ctx context.Context, c pgsql.Querier, dir datadir.Dir, torn *TornWatch
 // State returns the part of the keeper's state that follows from the snapshot alone.
 func (f Facts) State() dbstate.State {
 	out := dbstate.State{
-		Up: true, Writable: !f.Standby(), Life: f.Note.Life, Position: f.Server["at"], Lag: -1,
+		Up: true, Writable: !f.Standby(), RunID: f.Note.RunID, Position: f.Server["at"], Lag: -1,
 		Waits: f.Awaited() != nil && f.CommitsSync(), Version: f.Settings["server_version"], Log: f.logPosition(),
 	}
 	if !f.Standby() {
@@ -134,7 +134,7 @@ func (f Facts) WaitProblems() []dbstate.Problem {
 	if f.Settings["synchronous_standby_names"] != "" || f.Activity["waiting"] == "0" {
 		return nil
 	}
-	return []dbstate.Problem{{Code: problem.BeingMended, Text: "commits are asynchronous now, but PostgreSQL applies that only after the running checkpoint, so solevip releases the waiting commits, which succeed", Mendable: true}}
+	return []dbstate.Problem{{Code: problem.BeingFixed, Text: "commits are asynchronous now, but PostgreSQL applies that only after the running checkpoint, so solevip releases the waiting commits, which succeed", Fixable: true}}
 }
 
 // Rewindable reports whether pg_rewind can find the pages that changed.
@@ -160,7 +160,7 @@ func (f Facts) Follows() netip.AddrPort {
 
 // acknowledges reports whether a standby connects as a partner.
 func (f Facts) acknowledges() bool {
-	return strings.HasPrefix(f.Source["application_name"], standbys.PartnerPrefix)
+	return strings.HasPrefix(f.Source["application_name"], standbys.StandbyPrefix)
 }
 
 // applied reports whether a standby has applied what its WAL receiver received. After a restart it

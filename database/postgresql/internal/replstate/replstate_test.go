@@ -41,11 +41,11 @@ func TestWhenAStandbyHasAppliedEverything(t *testing.T) {
 
 func TestCommitsWaitOnlyAsSolevipSetIt(t *testing.T) {
 	for _, row := range []struct {
-		level, partner string
+		level, standby string
 		want           bool
 	}{{"on", "A", true}, {"remote_write", "A", false}, {"on", "B", false}} {
 		f := Facts{Settings: pgsql.Row{"synchronous_standby_names": `"solevip_partner_A"`, "synchronous_commit": row.level}}
-		if f.Note.With = row.partner; f.State().Waits != row.want {
+		if f.Note.With = row.standby; f.State().Waits != row.want {
 			t.Errorf("%+v: %+v", row, f.State())
 		}
 	}

@@ -55,9 +55,9 @@ type period struct{ from, to string }
 
 // Exemptions remembers the exemptions that sessions may still have. The zero value is ready.
 type Exemptions struct {
-	mu     sync.Mutex
-	looked string // when they were read last
-	all    map[exemption]period
+	mu       sync.Mutex
+	lastRead string // when they were read last
+	all      map[exemption]period
 }
 
 // update records which exemptions are in force now, and returns the former ones.
@@ -72,9 +72,9 @@ func (e *Exemptions) update(now string, set []exemption) map[exemption]period {
 	}
 	all := maps.Clone(former)
 	for _, one := range set {
-		all[one] = period{from: cmp.Or(e.all[one].from, e.looked, "-infinity")}
+		all[one] = period{from: cmp.Or(e.all[one].from, e.lastRead, "-infinity")}
 	}
-	e.all, e.looked = all, now
+	e.all, e.lastRead = all, now
 	return former
 }
 
@@ -97,7 +97,7 @@ func (e *Exemptions) Problems(ctx context.Context, c pgsql.Querier, f replstate.
 			one := exemption{r["setrole"], r["setdatabase"], cmp.Or(r["who"], "all roles")}
 			p := one.problem(f, "commits of "+one.who+" don't wait for the synchronous standby, so a failover "+
 				"can lose the last of them: synchronous_commit is "+r["value"], r["remedy"])
-			p.Mendable = p.Breaks
+			p.Fixable = p.Breaks
 			set, out = append(set, one), append(out, p)
 		}
 	}

@@ -24,13 +24,13 @@ const (
 
 // rule says which values a setting may have.
 type rule struct {
-	name     string
-	fine     []string
-	want     string
-	why      string // after "SETTING is VALUE: "
-	effect   effect
-	mendable bool
-	restart  bool // it can't be changed while the server runs
+	name    string
+	fine    []string
+	want    string
+	why     string // after "SETTING is VALUE: "
+	effect  effect
+	fixable bool
+	restart bool // it can't be changed while the server runs
 }
 
 // effect is what a wrong value means for a failover.
@@ -40,13 +40,13 @@ const (
 	noted effect = iota
 	warns
 	breaks
-	breaksWriter // a standby's value matters only after its promotion
+	breaksPrimary // a standby's value matters only after its promotion
 )
 
 var rules = []rule{
 	{name: "fsync", fine: []string{"on"}, want: "on", why: "a power cut loses acknowledged writes, and can corrupt the data", effect: breaks},
 	{name: "full_page_writes", fine: []string{"on"}, want: "on", why: "a power cut can corrupt the data, and a previous primary can't rejoin without a rebuild", effect: warns},
-	{name: "synchronous_commit", fine: replstate.SyncLevels, want: "on", why: "commits don't wait until the synchronous standby has them on its disk", effect: breaksWriter, mendable: true},
+	{name: "synchronous_commit", fine: replstate.SyncLevels, want: "on", why: "commits don't wait until the synchronous standby has them on its disk", effect: breaksPrimary, fixable: true},
 	{name: "wal_level", fine: []string{"replica", "logical"}, want: "replica", why: "nothing can be replicated", effect: breaks, restart: true},
 	{name: "hot_standby", fine: []string{"on"}, want: "on", why: "a standby accepts no connections", effect: warns, restart: true},
 	{name: "restart_after_crash", fine: []string{"off"}, want: "off",
@@ -71,7 +71,7 @@ func Problems(f replstate.Facts) []dbstate.Problem {
 			out = append(out, dbstate.Problem{
 				Code: problem.UnsafeSetting,
 				Text: fmt.Sprintf("%s is %s: %s", r.name, got, r.why), Remedy: r.remedy(),
-				Breaks: r.effect == breaks || r.effect == breaksWriter && !f.Standby(), Warns: r.effect != noted, Mendable: r.mendable,
+				Breaks: r.effect == breaks || r.effect == breaksPrimary && !f.Standby(), Warns: r.effect != noted, Fixable: r.fixable,
 			})
 		}
 	}

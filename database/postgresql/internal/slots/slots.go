@@ -42,7 +42,7 @@ func NameFor(incarnation string) string { return Prefix + strings.ToLower(incarn
 // gets none. A slot serves one connection, so if a copy of the standby uses it, the standby gets
 // another.
 func Claim(ctx context.Context, c, there pgsql.Querier, f replstate.Facts) (string, error) {
-	own := NameFor(f.Note.Life + f.Note.Alias)
+	own := NameFor(f.Note.RunID + f.Note.Alias)
 	slot := own
 	if now := f.Settings["primary_slot_name"]; strings.HasPrefix(now, own) {
 		slot = now
@@ -90,7 +90,7 @@ func Abandoned(f replstate.Facts, a standbys.Connected, others int) (out []strin
 	}
 	var streaming []string
 	for _, r := range f.Replicas {
-		if name := strings.Replace(r["name"], standbys.ReplicaPrefix, standbys.PartnerPrefix, 1); r["state"] == "streaming" && strings.HasPrefix(name, standbys.PartnerPrefix) {
+		if name := strings.Replace(r["name"], standbys.ReplicaPrefix, standbys.StandbyPrefix, 1); r["state"] == "streaming" && strings.HasPrefix(name, standbys.StandbyPrefix) {
 			streaming = append(streaming, NameFor(standbys.IncarnationOf(name)))
 		}
 	}

@@ -15,7 +15,7 @@ import (
 
 func TestWhichSlotAStandbyGets(t *testing.T) {
 	own := NameFor("A")
-	f := replstate.Facts{Note: datadir.Note{Life: "A"}, Settings: pgsql.Row{"primary_slot_name": own}}
+	f := replstate.Facts{Note: datadir.Note{RunID: "A"}, Settings: pgsql.Row{"primary_slot_name": own}}
 	free := sqltest.Session{"SELECT slot_name": {{{}}}}
 	used := sqltest.Session{"SELECT slot_name": {{{}}}, "AS used": {{{}}}}
 	receives := sqltest.Session{"pg_stat_wal_receiver": {{{"conninfo": "application_name=a"}}}}
@@ -37,7 +37,7 @@ func TestWhichSlotAStandbyGets(t *testing.T) {
 }
 
 func TestAMemberThatIsAwayKeepsItsSlot(t *testing.T) {
-	standby := pgsql.Row{"name": standbys.PartnerPrefix + "A1", "state": "streaming", "address": "10.0.0.2"}
+	standby := pgsql.Row{"name": standbys.StandbyPrefix + "A1", "state": "streaming", "address": "10.0.0.2"}
 	f := replstate.Facts{Replicas: []pgsql.Row{standby}, Slots: []pgsql.Row{
 		{"name": Away}, {"name": NameFor("B")}, {"name": "barman"},
 	}}
@@ -52,7 +52,7 @@ func TestAMemberThatIsAwayKeepsItsSlot(t *testing.T) {
 }
 
 func TestAPairDropsTheSlotOfARemovedMember(t *testing.T) {
-	standby := pgsql.Row{"name": standbys.PartnerPrefix + "A1", "state": "streaming", "address": "10.0.0.2"}
+	standby := pgsql.Row{"name": standbys.StandbyPrefix + "A1", "state": "streaming", "address": "10.0.0.2"}
 	f := replstate.Facts{Replicas: []pgsql.Row{standby}, Slots: []pgsql.Row{{"name": NameFor("B")}, {"name": "barman"}}}
 	connected := standbys.Census{}.Classify(standbys.Senders(f.Replicas), []string{standby["name"]}, dbstate.Expected{})
 	if got := Abandoned(f, connected, 1); !slices.Equal(got, []string{NameFor("B")}) {

@@ -35,7 +35,7 @@ func (one Sender) String() string {
 func Senders(replicas []pgsql.Row) (out []Sender) {
 	for _, r := range replicas {
 		who := strings.ToLower(r["name"])
-		if r["state"] == "startup" || r["state"] == "backup" || !strings.HasPrefix(who, PartnerPrefix) && !strings.HasPrefix(who, Nobody) {
+		if r["state"] == "startup" || r["state"] == "backup" || !strings.HasPrefix(who, StandbyPrefix) && !strings.HasPrefix(who, Nobody) {
 			continue
 		}
 		from, _ := netip.ParseAddr(r["address"])
@@ -156,7 +156,7 @@ func (c Census) Explains(all []Sender, members []dbstate.Peer, heard []Receiver)
 // Classify sorts the connections by their origin, and by whether commits wait for them.
 func (c Census) Classify(all []Sender, awaited []string, e dbstate.Expected) Connected {
 	out := Connected{awaited: awaited}
-	partner := e.Partner.Address.Addr().Unmap()
+	standby := e.Standby.Address.Addr().Unmap()
 	for _, one := range all {
 		o, decided := c.origins[one.id]
 		switch {
@@ -166,10 +166,10 @@ func (c Census) Classify(all []Sender, awaited []string, e dbstate.Expected) Con
 			o.member = c.memberAt(one.From, e.Members)
 		}
 		switch counts := out.awaits(one.Name); {
-		case o.member.IsValid() && (counts || !partner.IsValid() || o.member == partner):
+		case o.member.IsValid() && (counts || !standby.IsValid() || o.member == standby):
 			out.members = append(out.members, memberSender{one, o})
 		case o.member.IsValid(): // it was the partner, and is about to change its name
-		case counts && (decided || c.routes[partner].IsValid()):
+		case counts && (decided || c.routes[standby].IsValid()):
 			out.Impostors = append(out.Impostors, one)
 		case counts:
 			out.undecided = append(out.undecided, one)

@@ -68,13 +68,13 @@ func (a Connected) ShouldAwait() []string {
 		return nil
 	}
 	first := a.awaited[0]
-	partner, arrived := a.under(first)
+	standby, arrived := a.under(first)
 	switch {
 	case slices.ContainsFunc(a.Impostors, func(one Sender) bool { return strings.EqualFold(one.Name, first) }):
 		return []string{renamed(first)}
 	case len(a.Impostors) > 0:
 		return []string{first}
-	case arrived && partner.exposed:
+	case arrived && standby.exposed:
 		// The old name stays valid until the partner's daemon has changed it, so no commit stalls.
 		return []string{renamed(first), first}
 	case arrived:
@@ -89,15 +89,15 @@ const outsiderRemedy = "stop that standby, or take application_name out of its p
 func (a Connected) Problems() (out []dbstate.Problem) {
 	for _, one := range a.Impostors {
 		out = append(out, dbstate.Problem{
-			Code: problem.Stranger,
+			Code: problem.ForeignReplica,
 			Text: fmt.Sprintf("%v acknowledges commits under the synchronous standby's name, but is not a member", one), Remedy: outsiderRemedy, Warns: true,
 		})
 	}
 	for _, one := range a.outsiders {
-		out = append(out, dbstate.Problem{Code: problem.Stranger, Text: fmt.Sprintf("%v uses a synchronous standby's application_name, but is not a member; commits don't wait for it", one), Remedy: outsiderRemedy})
+		out = append(out, dbstate.Problem{Code: problem.ForeignReplica, Text: fmt.Sprintf("%v uses a synchronous standby's application_name, but is not a member; commits don't wait for it", one), Remedy: outsiderRemedy})
 	}
 	if len(a.Impostors) == 0 && !slices.Equal(a.ShouldAwait(), a.awaited) {
-		out = append(out, dbstate.Problem{Code: problem.BeingMended, Text: "changing the synchronous standby's application_name, so that a server restored from its backup can't acknowledge commits", Mendable: true})
+		out = append(out, dbstate.Problem{Code: problem.BeingFixed, Text: "changing the synchronous standby's application_name, so that a server restored from its backup can't acknowledge commits", Fixable: true})
 	}
 	return out
 }

@@ -16,21 +16,21 @@ import (
 )
 
 // A standby's application_name is one of the two prefixes, followed by its incarnation ID. Commits
-// wait for one incarnation of one partner.
+// wait for one incarnation of one standby.
 //
-// The server goes by the name alone, and a copy of the partner's files has the same name. Copies
+// The server goes by the name alone, and a copy of the standby's files has the same name. Copies
 // can't log in, because they lack the password file. If one gets in anyway, the primary waits for
-// an alias from then on: the name with a random suffix. Only the partner's daemon asks for the
+// an alias from then on: the name with a random suffix. Only the standby's daemon asks for the
 // alias.
 const (
-	PartnerPrefix = "solevip_partner_"
+	StandbyPrefix = "solevip_partner_"
 	ReplicaPrefix = "solevip_replica_"
 	// Nobody is the name that commits wait for while a server that must stay synchronous has no
 	// partner.
 	Nobody = "solevip_nobody"
 )
 
-var ownName = regexp.MustCompile(`^(` + Nobody + `|` + PartnerPrefix + `([0-9A-Za-z]+))(_[0-9a-z]+)?$`)
+var ownName = regexp.MustCompile(`^(` + Nobody + `|` + StandbyPrefix + `([0-9A-Za-z]+))(_[0-9a-z]+)?$`)
 
 // IncarnationOf returns the incarnation ID in a partner's name.
 func IncarnationOf(who string) string { return ownName.ReplaceAllString(who, "$2") }

@@ -11,9 +11,9 @@ import (
 
 func TestWhoseAConnectionIs(t *testing.T) {
 	own, other := netip.MustParseAddr("10.0.0.2"), netip.MustParseAddr("10.1.0.2")
-	partner := dbstate.Peer{Node: "b", Address: netip.AddrPortFrom(own, 5432)}
-	e := dbstate.Expected{Partner: partner, Members: []dbstate.Peer{partner}}
-	const who = PartnerPrefix + "L"
+	standby := dbstate.Peer{Node: "b", Address: netip.AddrPortFrom(own, 5432)}
+	e := dbstate.Expected{Standby: standby, Members: []dbstate.Peer{standby}}
+	const who = StandbyPrefix + "L"
 	for _, row := range []struct {
 		name  string
 		from  netip.Addr
@@ -36,8 +36,8 @@ func TestWhoseAConnectionIs(t *testing.T) {
 
 func TestAnEvictedCopyDoesNotPassForTheStandbyBeforeTheCensus(t *testing.T) {
 	standby := dbstate.Peer{Node: "b", Address: netip.MustParseAddrPort("10.0.0.2:5432")}
-	e := dbstate.Expected{Partner: standby, Members: []dbstate.Peer{standby}}
-	const old, current = PartnerPrefix + "L_old", PartnerPrefix + "L_new"
+	e := dbstate.Expected{Standby: standby, Members: []dbstate.Peer{standby}}
+	const old, current = StandbyPrefix + "L_old", StandbyPrefix + "L_new"
 	all := []Sender{{id: "1", Name: old, From: standby.Address.Addr(), streaming: true}}
 	for name, row := range map[string]struct {
 		awaited []string
@@ -54,7 +54,7 @@ func TestAnEvictedCopyDoesNotPassForTheStandbyBeforeTheCensus(t *testing.T) {
 	}
 }
 
-func TestOnlySolevipsOwnSettingNamesAPartner(t *testing.T) {
+func TestOnlySolevipsOwnSettingNamesAStandby(t *testing.T) {
 	for value, want := range map[string]int{
 		`"solevip_nobody"`: 1,
 		`"solevip_partner_A_x1", "solevip_partner_A"`: 2,
@@ -68,8 +68,8 @@ func TestOnlySolevipsOwnSettingNamesAPartner(t *testing.T) {
 	}
 }
 
-func TestAnImpostorCostsThePartnerItsName(t *testing.T) {
-	const who = PartnerPrefix + "A"
+func TestAnImpostorCostsTheStandbyItsName(t *testing.T) {
+	const who = StandbyPrefix + "A"
 	names := Connected{awaited: []string{who}, Impostors: []Sender{{Name: strings.ToUpper(who)}}}.ShouldAwait()
 	if len(names) != 1 || names[0] == who || IncarnationOf(names[0]) != "A" {
 		t.Errorf("commits should wait for %q", names)

@@ -84,7 +84,7 @@ func Configured(conf config.Config, node string) []api.Certificate {
 	switch {
 	case conf.Ledger.Etcd != nil:
 		named[Etcd] = conf.Ledger.Etcd.TLS
-		if conf.Ledger.Failsafe && len(conf.Heirs(node)) > 0 {
+		if conf.Ledger.Failsafe && len(conf.Successors(node)) > 0 {
 			named[Cluster] = conf.Cluster.TLS
 		}
 	case len(conf.Ledger.Arbiters) > 0:

@@ -39,7 +39,7 @@ func Start(env *startup.Env, store *certs.Store, kernel *vip.Clients) (ports Por
 	}
 	link, port := chooseLink(env, store, &ports)
 	if port != nil {
-		o.Link, o.Successors = link, slices.DeleteFunc(conf.Heirs(env.Node), func(node string) bool {
+		o.Link, o.Successors = link, slices.DeleteFunc(conf.Successors(env.Node), func(node string) bool {
 			return !slices.ContainsFunc(conf.Groups, func(g config.Group) bool { return hasVIP(g) && g.MayHold(node) })
 		})
 	}

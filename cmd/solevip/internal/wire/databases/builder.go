@@ -45,7 +45,7 @@ func NewBuilder(env *startup.Env, store *certs.Store) *Builder {
 	b := &Builder{env: env, certs: store, servers: map[string]server{}}
 	for _, g := range env.Conf.Groups {
 		if g.Database != nil && g.MayHold(env.Node) {
-			at, err := Locate(g, locate.Query{Within: env.Conf.Timing.Beat}) // a busy systemd must not use up an inherited lease
+			at, err := Locate(g, locate.Query{Within: env.Conf.Timing.RenewInterval}) // a busy systemd must not use up an inherited lease
 			s := server{Place: at.Place, found: at, err: err}
 			if err != nil && slices.Contains(daemon.Held(env.Paths.RunDir), g.Name) {
 				s.Place = cmp.Or(locate.ReadRecord(recordOf(g)).Place, at.Place) // an inherited primary may be healthy
@@ -67,7 +67,7 @@ func (b *Builder) ForGroup(g config.Group, kernel *vip.Kernel) (*daemon.Database
 	s := b.servers[g.Name]
 	kind, _ := dbkind.Lookup(c.Kind) // config has refused an unknown kind
 	s.options = &daemon.Database{
-		Product: kind.Title, Peers: serversOf(g), AloneAfter: c.Alone, Never: c.Never, DownAfter: c.DownAfter, CloseWithin: c.CloseWithin,
+		Product: kind.Title, Peers: serversOf(g), AloneAfter: c.AloneAfterDuration, Never: c.Never, DownAfter: c.DownAfter, CloseWithin: c.CloseWithin,
 	}
 	setAdmission(s.options, g, kernel, b.env.Log)
 	s.options.RebuildOnMissingLog = c.RebuildOnMissingLog

@@ -50,7 +50,7 @@ func isRefused(err error) bool { return err != nil && !errors.Is(err, errNotTrie
 func choosePassword(env *startup.Env, g config.Group, at locate.Place) (kept bool) {
 	path := filepath.Join(env.Paths.RunDir, "in-force."+g.Name+".password")
 	try := func(password string) error { // it must not use up an inherited lease
-		return tryLogin(context.Background(), g, at, password, env.Conf.Timing.Beat/2)
+		return tryLogin(context.Background(), g, at, password, env.Conf.Timing.RenewInterval/2)
 	}
 	text, err := os.ReadFile(path)
 	previous, configured := string(text), g.Database.Password.Reveal()

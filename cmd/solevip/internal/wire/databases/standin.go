@@ -28,7 +28,7 @@ func (u unreachable) TestDisks(context.Context) error { return nil }
 
 func (u unreachable) Abilities() database.Abilities                     { return database.Abilities{} }
 func (u unreachable) Stop()                                             {}
-func (u unreachable) Look(context.Context) dbstate.State                { return u.state }
+func (u unreachable) Check(context.Context) dbstate.State               { return u.state }
 func (u unreachable) AwaitExit(context.Context) error                   { return u.why }
 func (u unreachable) Stopped() dbstate.Stop                             { return dbstate.Stop{} }
 func (u unreachable) HasReceived(context.Context, string) (bool, error) { return false, u.why }
@@ -41,23 +41,23 @@ func (u unreachable) RestoreLimits(context.Context) error               { return
 func (u unreachable) Shutdown(context.Context) error                    { return u.why }
 func (u unreachable) Kill(context.Context) error                        { return u.why }
 func (u unreachable) KillCommand() string                               { return "" }
-func (u unreachable) Open(context.Context, bool) error                  { return u.why }
+func (u unreachable) Promote(context.Context, bool) error               { return u.why }
 func (u unreachable) Flush(context.Context) error                       { return u.why }
 func (u unreachable) Drain(context.Context) error                       { return u.why }
-func (u unreachable) Close(context.Context, bool) error                 { return u.why }
-func (u unreachable) Reopen(context.Context) error                      { return u.why }
+func (u unreachable) Demote(context.Context, bool) error                { return u.why }
+func (u unreachable) UndoDemote(context.Context) error                  { return u.why }
 func (u unreachable) StepDown(context.Context)                          {}
 func (u unreachable) PrepareSwap(context.Context) error                 { return u.why }
 func (u unreachable) PrepareStop(context.Context) error                 { return u.why }
 func (u unreachable) Expect(dbstate.Expected)                           {}
 func (u unreachable) Follow(context.Context, dbstate.Peer, bool) error  { return u.why }
-func (u unreachable) Pair(context.Context, dbstate.Peer) error          { return u.why }
-func (u unreachable) Unpair(context.Context) error                      { return u.why }
-func (u unreachable) Mend(context.Context) error                        { return u.why }
+func (u unreachable) EnableSync(context.Context, dbstate.Peer) error    { return u.why }
+func (u unreachable) DisableSync(context.Context) error                 { return u.why }
+func (u unreachable) Fix(context.Context) error                         { return u.why }
 func (u unreachable) Upkeep(context.Context, dbstate.Task) error        { return u.why }
 func (u unreachable) Send(context.Context, io.Writer) error             { return u.why }
 func (u unreachable) Replace(context.Context, io.Reader) error          { return u.why }
-func (u unreachable) IsTail(database.Extra, string) bool                { return false }
+func (u unreachable) IsTail(database.Errant, string) bool               { return false }
 func (u unreachable) CheckReplace(context.Context) (string, error)      { return "", u.why }
 func (u unreachable) Received() uint64                                  { return 0 }
 func (u unreachable) Describe(context.Context) (any, error)             { return nil, u.why }
@@ -91,11 +91,11 @@ func (u unreachable) Rehearse(context.Context) ([]dbstate.Finding, error) {
 	return nil, u.why
 }
 
-func (u unreachable) Complete(context.Context) (dbstate.State, error) {
+func (u unreachable) CatchUp(context.Context) (dbstate.State, error) {
 	return u.state, u.why
 }
 
-func (u unreachable) WatchPartner(context.Context, dbstate.Peer) (database.PartnerWatch, error) {
+func (u unreachable) OpenStandbyWatch(context.Context, dbstate.Peer) (database.StandbyWatch, error) {
 	return nil, u.why
 }
 
@@ -107,7 +107,7 @@ func (u unreachable) Admit(context.Context, string, netip.Addr, account.Message)
 	return account.Message{}, u.why
 }
 
-func (u unreachable) Renew(context.Context, io.Reader, database.Extra, string) error {
+func (u unreachable) Renew(context.Context, io.Reader, database.Errant, string) error {
 	return u.why
 }
 

@@ -27,9 +27,9 @@ func TestAPrimaryThatWasNotFoundKeepsItsStandbyAndIsNotDemoted(t *testing.T) {
 				return nil
 			},
 		})
-		k.Tell(dbstate.Standing{
-			Self: "a", Epoch: 3, Holds: true, Data: arbiter.Data{Writer: "a", Epoch: 3, Partner: "b", Life: "1"},
-			Members: []dbstate.Member{{Node: "a", Alive: true}, {Node: "b", Life: "1", Alive: true, Fresh: true}},
+		k.Tell(dbstate.GroupState{
+			Self: "a", Epoch: 3, Holds: true, Data: arbiter.Data{Primary: "a", Epoch: 3, Standby: "b", RunID: "1"},
+			Members: []dbstate.Member{{Node: "a", Alive: true}, {Node: "b", RunID: "1", Alive: true, Fresh: true}},
 		})
 		k.Inherit(3)
 		var running sync.WaitGroup

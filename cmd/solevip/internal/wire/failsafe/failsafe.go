@@ -46,7 +46,7 @@ type Port struct {
 // Requests wait for [Port.Attach], and each of them calls asked first. The port also serves others.
 func Start(env *startup.Env, store *certs.Store, o *daemon.Options, others raftnode.Protocols, asked func()) *Port {
 	conf := env.Conf
-	if !conf.Ledger.Failsafe || len(conf.Heirs(env.Node)) == 0 {
+	if !conf.Ledger.Failsafe || len(conf.Successors(env.Node)) == 0 {
 		return nil
 	}
 	opt, err := options(conf, env.Node, store)
@@ -60,10 +60,10 @@ func Start(env *startup.Env, store *certs.Store, o *daemon.Options, others raftn
 	opt.Check, opt.Others = p.check, others
 	p.client, p.server = promise.NewClient(opt), promise.NewServer(opt, p.answer)
 	env.OnStop("failsafe connections", func() error { p.client.Close(); return nil })
-	o.AskHeir = p.client.Ask
-	for _, heir := range conf.Heirs(env.Node) {
-		p.probers = append(p.probers, &prober{heir: heir, ttl: conf.Timing.TTL, log: p.log, probe: func(ctx context.Context) api.Problem {
-			return probe(ctx, p.client.Probe, conf, env.Node, heir)
+	o.AskSuccessor = p.client.Ask
+	for _, successor := range conf.Successors(env.Node) {
+		p.probers = append(p.probers, &prober{successor: successor, ttl: conf.Timing.TTL, log: p.log, probe: func(ctx context.Context) api.Problem {
+			return probe(ctx, p.client.Probe, conf, env.Node, successor)
 		}})
 	}
 	startup.AddProblems(o, p.problems)
@@ -126,7 +126,7 @@ func (p *Port) Attach(d *daemon.Daemon) {
 	p.daemon = d
 	close(p.attached)
 	for _, pr := range p.probers {
-		p.env.Go("probe of "+pr.heir, func(ctx context.Context) { pr.run(ctx, d) })
+		p.env.Go("probe of "+pr.successor, func(ctx context.Context) { pr.run(ctx, d) })
 	}
 }
 

@@ -29,33 +29,33 @@ const (
 	failuresToReport = 3
 )
 
-// Try probes a node's heir once, without a daemon. The failure is zero if the heir answers; for the
+// Try probes a node's successor once, without a daemon. The failure is zero if the successor answers; for the
 // obstacle see [promise.Client.Check]. An error means that the node's certificate can't be used.
-func Try(ctx context.Context, conf config.Config, node, heir string) (failure api.Problem, obstacle string, _ error) {
+func Try(ctx context.Context, conf config.Config, node, successor string) (failure api.Problem, obstacle string, _ error) {
 	o, err := options(conf, node, certs.NewStore(startup.Offline(conf, node, app.Paths{})))
 	if err != nil {
 		return api.Problem{}, "", err
 	}
 	c := promise.NewClient(o)
 	defer c.Close()
-	failure = probe(ctx, func(ctx context.Context, heir string) (err error) {
-		obstacle, err = c.Check(ctx, heir)
+	failure = probe(ctx, func(ctx context.Context, successor string) (err error) {
+		obstacle, err = c.Check(ctx, successor)
 		return err
-	}, conf, node, heir)
+	}, conf, node, successor)
 	return failure, obstacle, nil
 }
 
-func probe(ctx context.Context, send func(context.Context, string) error, conf config.Config, node, heir string) api.Problem {
+func probe(ctx context.Context, send func(context.Context, string) error, conf config.Config, node, successor string) api.Problem {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	err := send(ctx, heir)
+	err := send(ctx, successor)
 	if err == nil {
 		return api.Problem{}
 	}
 	cause := wire.Explain(err)
 	p := api.Problem{
-		Code: problem.HeirUnreachable, Node: heir,
-		What:   fmt.Sprintf("%s can't reach %s at %v (%s), so failsafe mode could not keep the VIPs up if the quorum were lost", node, heir, address(conf, heir), cause.What),
+		Code: problem.SuccessorUnreachable, Node: successor,
+		What:   fmt.Sprintf("%s can't reach %s at %v (%s), so failsafe mode could not keep the VIPs up if the quorum were lost", node, successor, address(conf, successor), cause.What),
 		Remedy: fmt.Sprintf("let TCP port %d through between the members", conf.Cluster.Port),
 	}
 	const sameKey = "give ledger.failsafe the same value on all members"
@@ -79,11 +79,11 @@ type ledgerView interface {
 
 // prober finds out, before an outage, that an heir which runs could not be asked.
 type prober struct {
-	heir  string
-	ttl   time.Duration
-	log   *slog.Logger
-	probe func(context.Context) api.Problem
-	found atomic.Pointer[api.Problem]
+	successor string
+	ttl       time.Duration
+	log       *slog.Logger
+	probe     func(context.Context) api.Problem
+	found     atomic.Pointer[api.Problem]
 }
 
 func (p *prober) run(ctx context.Context, d ledgerView) {
@@ -108,15 +108,15 @@ func (p *prober) run(ctx context.Context, d ledgerView) {
 // isNews reports whether the heir has sent a beat since a time, and no other problem names its port.
 func (p *prober) isNews(ctx context.Context, d ledgerView, since time.Time) bool {
 	s, err := d.Status(ctx)
-	beats := slices.ContainsFunc(s.Nodes, func(n api.Machine) bool {
-		return n.Name == p.heir && !n.Silent && !n.Fenced && n.BeatAgeMS >= 0 && n.BeatAgeMS < time.Since(since).Milliseconds()
+	renewals := slices.ContainsFunc(s.Nodes, func(n api.Machine) bool {
+		return n.Name == p.successor && !n.Silent && !n.Fenced && n.RenewalAgeMS >= 0 && n.RenewalAgeMS < time.Since(since).Milliseconds()
 	})
-	return err == nil && s.Quorum && beats && !Explained(s, p.heir)
+	return err == nil && s.Quorum && renewals && !Explained(s, p.successor)
 }
 
-// Explained reports whether the status already says why an heir's port doesn't answer.
-func Explained(s api.Status, heir string) bool {
+// Explained reports whether the status already says why a successor's port doesn't answer.
+func Explained(s api.Status, successor string) bool {
 	return slices.ContainsFunc(s.Problems, func(p api.Problem) bool {
-		return p.Node == heir && (p.Code == problem.FailsafeNotServed || p.Code == problem.VoterUnreachable)
+		return p.Node == successor && (p.Code == problem.FailsafeNotServed || p.Code == problem.VoterUnreachable)
 	})
 }

@@ -26,14 +26,14 @@ func (s scene) failing() (since time.Duration, is bool) {
 }
 
 func (s scene) Status(context.Context) (api.Status, error) {
-	db2 := api.Machine{Name: "db2", BeatAgeMS: 100}
+	db2 := api.Machine{Name: "db2", RenewalAgeMS: 100}
 	if since, is := s.failing(); is && s.down {
-		db2.BeatAgeMS = since.Milliseconds()
+		db2.RenewalAgeMS = since.Milliseconds()
 	}
 	return api.Status{Quorum: !s.noQuorum, Nodes: []api.Machine{db2}, Problems: []api.Problem{{Code: s.known, Node: "db2"}}}, nil
 }
 
-func TestOnlyAnHeirThatKeepsBeatingIsReported(t *testing.T) {
+func TestOnlyASuccessorThatKeepsRenewingIsReported(t *testing.T) {
 	for name, s := range map[string]scene{
 		"a closed port":      {reported: true},
 		"a short gap":        {lasts: 7 * time.Second},
@@ -43,9 +43,9 @@ func TestOnlyAnHeirThatKeepsBeatingIsReported(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s.began = time.Now()
-			p := &prober{heir: "db2", ttl: 3 * time.Second, log: slog.New(slog.DiscardHandler), probe: func(context.Context) (p api.Problem) {
+			p := &prober{successor: "db2", ttl: 3 * time.Second, log: slog.New(slog.DiscardHandler), probe: func(context.Context) (p api.Problem) {
 				if _, is := s.failing(); is {
-					p.Code = problem.HeirUnreachable
+					p.Code = problem.SuccessorUnreachable
 				}
 				return p
 			}}

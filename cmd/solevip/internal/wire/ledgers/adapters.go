@@ -39,9 +39,9 @@ func (l raftLedger) served() []api.Served {
 	for _, s := range l.Spaces() {
 		c := api.Served{Cluster: s.Cluster}
 		for _, n := range s.Nodes {
-			m := api.ServedNode{Name: n.Name, Boot: n.Boot, Fenced: n.Fenced, Holds: append([]string{}, n.Holds...), BeatAgeMS: -1}
+			m := api.ServedNode{Name: n.Name, Boot: n.Boot, Fenced: n.Fenced, Holds: append([]string{}, n.Holds...), RenewalAgeMS: -1}
 			if n.Age >= 0 {
-				m.BeatAgeMS = n.Age.Milliseconds()
+				m.RenewalAgeMS = n.Age.Milliseconds()
 			}
 			c.Nodes = append(c.Nodes, m)
 		}
@@ -76,5 +76,5 @@ func (l remoteLedger) Status() daemon.LedgerStatus {
 }
 
 func (l remoteLedger) Abilities() daemon.Abilities {
-	return daemon.Abilities{BeatTimeout: l.BeatTimeout}
+	return daemon.Abilities{RenewalTimeout: l.RenewalTimeout}
 }

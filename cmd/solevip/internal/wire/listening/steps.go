@@ -25,7 +25,7 @@ type Installer interface {
 	Contents(context.Context) ([]database.Content, error)
 	Cautions(context.Context, database.Plan) ([]dbstate.Problem, error)
 	Received() uint64
-	Look(context.Context) dbstate.State
+	Check(context.Context) dbstate.State
 	Setup(context.Context, database.Plan) ([]database.Step, error)
 }
 

@@ -176,12 +176,12 @@ func (k Kernel) Survey() (moved []string, unreachable map[string][]api.Problem, 
 }
 
 // Reconcile restores what others changed in the kernel, and describes each repair.
-func (k Kernel) Reconcile() (mended []string, err error) {
+func (k Kernel) Reconcile() (repaired []string, err error) {
 	changes, err := k.Kernel.Reconcile()
 	for _, c := range changes {
-		mended = append(mended, c.String())
+		repaired = append(repaired, c.String())
 	}
-	return mended, err
+	return repaired, err
 }
 
 // groupErrors is an error that knows which groups it is about.

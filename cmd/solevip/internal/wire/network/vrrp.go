@@ -189,7 +189,7 @@ func (s *Sockets) WatchInterfaces() {
 	s.env.Go("watch of the interfaces", func(ctx context.Context) {
 		conn.Watch(ctx, s.env.Log.With("component", "vrrp"), func(a netip.Addr) bool { return virtual[a] }, func() {
 			for _, l := range s.links {
-				l.Look()
+				l.Refresh()
 			}
 		})
 	})

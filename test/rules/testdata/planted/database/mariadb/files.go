@@ -4,8 +4,8 @@ package mariadb
 import (
 	"os"
 
-	"github.com/solevip/solevip/internal/host/durable"
 	"github.com/solevip/solevip/internal/db/confine"
+	"github.com/solevip/solevip/internal/host/durable"
 )
 
 func forbidden(path string) {

@@ -2,8 +2,8 @@ package claim
 
 import "time"
 
-// tenure is the newest epoch at which this node held the group, and how far it has come.
-type tenure struct {
+// lease is the newest epoch at which this node held the group, and how far it has come.
+type lease struct {
 	epoch   uint64
 	until   time.Duration // the lease's deadline; counts only while the group is ours
 	leaving uint64        // the epoch that we have begun to give up
@@ -18,14 +18,14 @@ type tenure struct {
 }
 
 // move begins to give the epoch up for a planned move, unless it is being given up already.
-func (t *tenure) move(next string) {
+func (t *lease) move(next string) {
 	if t.leaving != t.epoch || t.moving == t.epoch {
 		t.leaving, t.moving, t.next = t.epoch, t.epoch, next
 	}
 }
 
 // movedTo is the node for which an epoch was given up, or "".
-func (t *tenure) movedTo(epoch uint64) string {
+func (t *lease) movedTo(epoch uint64) string {
 	if t.moving != epoch {
 		return ""
 	}
@@ -33,15 +33,15 @@ func (t *tenure) movedTo(epoch uint64) string {
 }
 
 // stay takes back that the epoch is given up for a move to a node.
-func (t *tenure) stay(next string) { t.leaving, t.moving, t.refused = 0, 0, next }
+func (t *lease) stay(next string) { t.leaving, t.moving, t.refused = 0, 0, next }
 
 // drop takes the epoch's permit away. Only [Machine.resume] gives it back.
-func (t *tenure) drop(why string) {
+func (t *lease) drop(why string) {
 	t.leaving, t.dropped, t.why = t.epoch, t.epoch, why
 }
 
 // abandon ends the epoch: it is given back and never gets a permit again.
-func (t *tenure) abandon(why string) {
+func (t *lease) abandon(why string) {
 	t.drop(why)
 	t.ended = t.epoch
 }

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Revived is what came of giving a machine its power back.
-type Revived struct {
+// PowerOnResult is what came of giving a machine its power back.
+type PowerOnResult struct {
 	On     bool   // every device of the level was read on, or acknowledged with trust_ack
 	Method string // of the level
 	Detail string
@@ -32,8 +32,8 @@ func canStart(d Device) error {
 	return nil
 }
 
-// CanRevive is nil when every device of the plan can switch on, whichever will prove the node off.
-func (p *Plan) CanRevive() error {
+// CanPowerOn is nil when every device of the plan can switch on, whichever will prove the node off.
+func (p *Plan) CanPowerOn() error {
 	var missing []error
 	for _, l := range p.levels {
 		for _, d := range l.devices {

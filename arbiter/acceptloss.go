@@ -2,12 +2,12 @@ package arbiter
 
 import "fmt"
 
-// Entrust is an operator's word that a node has the data that count: when a database begins, and when the only complete copy is
+// AcceptLoss is an operator's word that a node has the data that count: when a database begins, and when the only complete copy is
 // lost. What others have beyond that is given up. An empty To forgets the database of the group.
 //
 // It is refused while somebody writes, and a [Take] in between makes it stale. What was under way then is refused in its
-// turn: an [Open] of a holder that is not the writer any more, and the take of a former partner.
-type Entrust struct {
+// turn: an [SetPrimary] of a holder that is not the primary any more, and the take of a former standby.
+type AcceptLoss struct {
 	Node     string `json:"node"` // the node whose daemon the operator asked
 	Group    string `json:"group"`
 	Epoch    uint64 `json:"epoch"`
@@ -18,9 +18,9 @@ type Entrust struct {
 }
 
 // Actor is the node in whose name the command acts.
-func (c Entrust) Actor() string { return c.Node }
+func (c AcceptLoss) Actor() string { return c.Node }
 
-func (c Entrust) String() string {
+func (c AcceptLoss) String() string {
 	if c.To == "" {
 		return fmt.Sprintf("forget the database of %s epoch %d for %s", c.Group, c.Epoch, c.Operator)
 	}
@@ -28,11 +28,11 @@ func (c Entrust) String() string {
 }
 
 // AfterFence predicts the result of [Apply] once the group's holder has been fenced.
-func (c Entrust) AfterFence(r Record) (Record, error) {
+func (c AcceptLoss) AfterFence(r Record) (Record, error) {
 	return Apply(r.dead(r.Groups[c.Group].Holder, PowerOffVerified), c)
 }
 
-func (c Entrust) apply(r Record) (Record, error) {
+func (c AcceptLoss) apply(r Record) (Record, error) {
 	g := r.Groups[c.Group]
 	to := r.Nodes[c.To]
 	switch {
@@ -48,7 +48,7 @@ func (c Entrust) apply(r Record) (Record, error) {
 		return r, refuse(Busy, "%s is still the primary of %s; if that node is certainly powered off: solevip fence confirm %s", g.Holder.Node, c.Group, g.Holder.Node)
 	}
 	was := g.Data
-	g.Data = Data{Writer: c.To, Serial: was.Serial + 1, Entrusted: Brief(c.Operator + ": " + c.Reason), At: c.At, Ordinary: was.Ordinary}
+	g.Data = Data{Primary: c.To, Serial: was.Serial + 1, LossAccepted: Brief(c.Operator + ": " + c.Reason), At: c.At, Ordinary: was.Ordinary}
 	if !was.Known() { // a database begins with db init, which has set that server up
 		g.Data = g.Data.withOrdinary(c.To, false)
 	}
@@ -58,12 +58,12 @@ func (c Entrust) apply(r Record) (Record, error) {
 			g.Data.GivenUp--
 		}
 		if told, _ := to.Server(c.Group); c.To != "" {
-			g.Data.Copies = was.entrustedCopies(c.To, told.Copy)
+			g.Data.Copies = was.acceptedCopies(c.To, told.Copy)
 		}
 	}
 	if c.To != "" {
-		g.Data.Former = was.Writer
-		if was.Writer == "" || was.Writer == c.To {
+		g.Data.Former = was.Primary
+		if was.Primary == "" || was.Primary == c.To {
 			g.Data.Former = was.Former
 		}
 		if g.Data.Former == c.To {

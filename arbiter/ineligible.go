@@ -12,10 +12,10 @@ import (
 // from version 2 on a beat names the groups that its boot can't take, and a release gives its
 // reason. Both are for people: no rule depends on them.
 
-// maxWhy bounds one reason in the ledger, and maxUnfit all reasons of a node, in bytes.
+// maxWhy bounds one reason in the ledger, and maxIneligible all reasons of a node, in bytes.
 const (
-	maxWhy   = 300
-	maxUnfit = 4096
+	maxWhy        = 300
+	maxIneligible = 4096
 )
 
 // Brief makes a reason fit for the ledger: one line, without control characters. Of a long one the
@@ -30,13 +30,13 @@ func Brief(why string) string {
 	return strings.ToValidUTF8(head, "") + " ... " + strings.ToValidUTF8(tail, "")
 }
 
-// Unfit is the text of [Node.Unfit] for groups and why each can't be taken. A reason is left out
+// Ineligible is the text of [Node.Ineligible] for groups and why each can't be taken. A reason is left out
 // where the text would get too long.
-func Unfit(why map[string]string) string {
+func Ineligible(why map[string]string) string {
 	var out strings.Builder
 	for _, group := range slices.Sorted(maps.Keys(why)) {
 		reason := Brief(why[group])
-		if out.Len()+len(group)+len(reason) > maxUnfit {
+		if out.Len()+len(group)+len(reason) > maxIneligible {
 			reason = "see solevip status there"
 		}
 		out.WriteString(group + "\t" + reason + "\n")
@@ -44,8 +44,8 @@ func Unfit(why map[string]string) string {
 	return out.String()
 }
 
-// WhyUnfit is why the node's boot can't take a group, as of its last beat, or "".
-func (n Node) WhyUnfit(group string) string { return lookUp(n.Unfit, group) }
+// WhyIneligible is why the node's boot can't take a group, as of its last beat, or "".
+func (n Node) WhyIneligible(group string) string { return lookUp(n.Ineligible, group) }
 
 // lookUp finds a group's value in lines of a name, a tab and a value.
 func lookUp(lines, group string) string {
@@ -57,13 +57,13 @@ func lookUp(lines, group string) string {
 	return ""
 }
 
-// AllUnfit is [Node.WhyUnfit] for all groups, or nil.
-func (n Node) AllUnfit() map[string]string {
-	if n.Unfit == "" {
+// AllIneligible is [Node.WhyIneligible] for all groups, or nil.
+func (n Node) AllIneligible() map[string]string {
+	if n.Ineligible == "" {
 		return nil
 	}
 	why := map[string]string{}
-	for line := range strings.Lines(n.Unfit) {
+	for line := range strings.Lines(n.Ineligible) {
 		name, reason, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "\t")
 		if !strings.HasSuffix(name, replicaSuffix) {
 			why[name] = reason
@@ -76,7 +76,7 @@ func (n Node) AllUnfit() map[string]string {
 // releases store the line and never look it up.
 const replicaSuffix = "/replica"
 
-// Replica is a further line of [Node.Unfit]: the node can't take the group only because its server
+// Replica is a further line of [Node.Ineligible]: the node can't take the group only because its server
 // is a healthy replica, which manager could promote. It shares a beat with the reason, so the two
 // never disagree.
 func Replica(group, manager string) string {
@@ -85,7 +85,7 @@ func Replica(group, manager string) string {
 
 // Managers returns the manager in each of the node's [Replica] lines, by group, or nil.
 func (n Node) Managers() (managers map[string]string) {
-	for line := range strings.Lines(n.Unfit) {
+	for line := range strings.Lines(n.Ineligible) {
 		if group, manager, found := strings.Cut(strings.TrimSuffix(line, "\n"), replicaSuffix+"\t"); found {
 			if managers == nil {
 				managers = map[string]string{}

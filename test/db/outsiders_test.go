@@ -53,18 +53,18 @@ func (b *bed) startCopy(host string, statements []string) (end func()) {
 	return func() { b.signalServer(host, syscall.SIGKILL) }
 }
 
-// startBackup starts a backup of the partner on another machine, with the partner's accounts and ids.
-func (b *bed) startBackup(_, partner string) (end func()) {
+// startBackup starts a backup of the standby on another machine, with the standby's accounts and ids.
+func (b *bed) startBackup(_, standby string) (end func()) {
 	b.t.Helper()
-	b.snapshot(partner, b.file(backupHost))
+	b.snapshot(standby, b.file(backupHost))
 	return b.startCopy(backupHost, b.engine.say(resumeCopy))
 }
 
 // startAnswering starts a further replica that acknowledges commits, though it is no member.
-func (b *bed) startAnswering(writer, partner string) (end func()) {
+func (b *bed) startAnswering(primary, standby string) (end func()) {
 	b.t.Helper()
-	follow := b.engine.followAndAnswer(b, writer)
-	b.snapshot(partner, b.file(replicaHost))
+	follow := b.engine.followAndAnswer(b, primary)
+	b.snapshot(standby, b.file(replicaHost))
 	b.must(os.RemoveAll(b.file(replicaHost, "data", "auto.cnf"))) // MySQL's UUID
 	defer b.freeConnections()()
 	end = b.startCopy(replicaHost, follow)
@@ -83,13 +83,13 @@ type logReader struct {
 }
 
 // startReader returns when the tool receives.
-func (b *bed) startReader(host, writer string) logReader {
+func (b *bed) startReader(host, primary string) logReader {
 	b.t.Helper()
 	b.must(os.MkdirAll(b.file(host), 0o755))
 	dir, err := os.MkdirTemp(b.Dir, "reader")
 	b.must(err)
 	ctx, cancel := context.WithCancel(b.t.Context())
-	argv, done := b.engine.readLog(b, writer, dir), make(chan struct{})
+	argv, done := b.engine.readLog(b, primary, dir), make(chan struct{})
 	go func() {
 		defer close(done)
 		for ctx.Err() == nil {
@@ -121,41 +121,41 @@ func (r logReader) receives() {
 	})
 }
 
-// readersChangeNothing attaches backup tools, one of them on the partner's own machine. The partner
+// readersChangeNothing attaches backup tools, one of them on the standby's own machine. The standby
 // stays, and becomes it again after its replication was restarted.
-func readersChangeNothing(b *bed, writer, partner string) {
-	readers := []logReader{b.startReader(toolHost, writer), b.startReader(toolHost, writer), b.startReader(partner, writer)}
-	b.keepsPartner(writer, partner, b.often(2, 8), "with readers of the log")
-	b.insist(partner, b.engine.say(bounceCopy))
-	b.keepsPairing(writer)
+func readersChangeNothing(b *bed, primary, standby string) {
+	readers := []logReader{b.startReader(toolHost, primary), b.startReader(toolHost, primary), b.startReader(standby, primary)}
+	b.keepsStandby(primary, standby, b.often(2, 8), "with readers of the log")
+	b.insist(standby, b.engine.say(bounceCopy))
+	b.keepsPairing(primary)
 	for _, r := range readers {
 		r.receives()
 		r.end()
 	}
 }
 
-// keepsPairing waits until a status that is newer than the last change says that the partner may
+// keepsPairing waits until a status that is newer than the last change says that the standby may
 // take over.
-func (b *bed) keepsPairing(writer string) {
+func (b *bed) keepsPairing(primary string) {
 	b.t.Helper()
-	b.heartbeats(writer, 2)
+	b.heartbeats(primary, 2)
 	b.must(b.by.paired(b))
 }
 
-// neverStandsIn has a stranger offer acknowledgements, also while the partner's server restarts.
-// The partner is not driven away. Commits wait when it is cut off, so it has them all afterwards.
-func neverStandsIn(start func(b *bed, writer, partner string) (end func())) befall {
-	return func(b *bed, writer, partner string) {
-		defer start(b, writer, partner)()
-		b.keepsPairing(writer)
-		b.stopServer(partner) // solevip starts it again
-		b.must(b.up(partner))
-		b.keepsPairing(writer)
-		b.keepsPartner(writer, partner, b.often(1, 8), "beside a stranger")
-		b.must(b.Cut(lab.Between(writer, partner)...))
+// neverStandsIn has a stranger offer acknowledgements, also while the standby's server restarts.
+// The standby is not driven away. Commits wait when it is cut off, so it has them all afterwards.
+func neverStandsIn(start func(b *bed, primary, standby string) (end func())) befall {
+	return func(b *bed, primary, standby string) {
+		defer start(b, primary, standby)()
+		b.keepsPairing(primary)
+		b.stopServer(standby) // solevip starts it again
+		b.must(b.up(standby))
+		b.keepsPairing(primary)
+		b.keepsStandby(primary, standby, b.often(1, 8), "beside a stranger")
+		b.must(b.Cut(lab.Between(primary, standby)...))
 		time.Sleep(time.Second) // what was acknowledged before the cut arrives
 		b.still(time.Duration(b.often(2, 8))*time.Second, "by a stranger, with the partner cut off")
-		b.failsOver(writer, partner)
+		b.failsOver(primary, standby)
 	}
 }
 
@@ -173,17 +173,17 @@ func evictedInMaintenance(b *bed, primary, standby string) {
 	b.keepsPairing(primary)
 }
 
-// failsOver cuts the writer's power, and waits until the partner takes writes. With alone_after:
-// never it does so only when the former writer is back, and follows.
-func (b *bed) failsOver(writer, partner string) {
+// failsOver cuts the primary's power, and waits until the standby takes writes. With alone_after:
+// never it does so only when the former primary is back, and follows.
+func (b *bed) failsOver(primary, standby string) {
 	b.t.Helper()
-	b.must(b.PowerOff(writer))
+	b.must(b.PowerOff(primary))
 	b.must(b.Heal())
-	b.opens(partner)
+	b.opens(standby)
 	if b.never {
-		b.must(b.PowerOn(writer))
+		b.must(b.PowerOn(primary))
 	}
-	b.takenBy(partner)
+	b.takenBy(standby)
 }
 
 // opens waits until a server is open to clients.

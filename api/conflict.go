@@ -6,16 +6,16 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// Stranger is a machine outside of the cluster that says on the link that it has an address of a
+// AddressConflict is a machine outside of the cluster that says on the link that it has an address of a
 // group.
-type Stranger struct {
+type AddressConflict struct {
 	Address   string `json:"address"`
 	Interface string `json:"interface"` // of the node that shows this status
 	MAC       string `json:"mac"`
 }
 
 // Contest says what a stranger means for the group, and what to do.
-func (g Group) Contest(s Stranger) Problem {
+func (g Group) Contest(s AddressConflict) Problem {
 	p := Problem{Code: problem.AddressContested, Group: g.Name, What: fmt.Sprintf("another host has %s (MAC address %s, on %s)", s.Address, s.MAC, s.Interface)}
 	if g.Up {
 		p.What, p.Remedy = p.What+", too, and clients reach one or the other", "remove the VIP from that host"
@@ -27,4 +27,4 @@ func (g Group) Contest(s Stranger) Problem {
 }
 
 // ContestedBy is the sentence of [Group.Contest].
-func (g Group) ContestedBy(s Stranger) string { return g.Contest(s).String() }
+func (g Group) ContestedBy(s AddressConflict) string { return g.Contest(s).String() }

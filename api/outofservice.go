@@ -1,8 +1,8 @@
 package api
 
-// StandbyRequest takes a node out of service: it hands over what it holds, and takes nothing until it is
+// OutOfServiceRequest takes a node out of service: it hands over what it holds, and takes nothing until it is
 // online again.
-type StandbyRequest struct {
+type OutOfServiceRequest struct {
 	Node     string `json:"node"`
 	On       bool   `json:"on"`
 	Operator string `json:"operator"`

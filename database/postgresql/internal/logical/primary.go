@@ -8,18 +8,18 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// Writer is a server that takes writes.
-type Writer struct {
+// Primary is a server that takes writes.
+type Primary struct {
 	Server
 	// Prefix begins the names of solevip's physical slots.
 	Prefix string
-	// Waits says that commits wait for a partner. PartnerSlot is that one's while it is connected.
+	// Waits says that commits wait for a partner. StandbySlot is that one's while it is connected.
 	Waits       bool
-	PartnerSlot string
+	StandbySlot string
 }
 
 // Problems name the slots that no move keeps.
-func (w Writer) Problems() (out []dbstate.Problem) {
+func (w Primary) Problems() (out []dbstate.Problem) {
 	if names := named(w.Slots, func(s Slot) bool { return !s.Failover }); len(names) > 0 {
 		remedy := "PostgreSQL 17 and later keep slots that have failover = true"
 		if w.copiesSlots() {
@@ -31,7 +31,7 @@ func (w Writer) Problems() (out []dbstate.Problem) {
 		})
 	}
 	if len(w.Changes()) > 0 {
-		out = append(out, dbstate.Problem{Code: problem.SlotNotCopied, Text: gate + " doesn't name the synchronous standby's slot yet", Mendable: true})
+		out = append(out, dbstate.Problem{Code: problem.SlotNotCopied, Text: gate + " doesn't name the synchronous standby's slot yet", Fixable: true})
 	}
 	return out
 }
@@ -39,17 +39,17 @@ func (w Writer) Problems() (out []dbstate.Problem) {
 // Changes make consumers of logical slots wait for the partner, as commits do. A consumer that is
 // ahead of the partner at a failover has rows that are lost, and skips the new writer's first ones.
 // An operator's own list stays.
-func (w Writer) Changes() []string {
+func (w Primary) Changes() []string {
 	now, known := w.settings[gate]
 	switch wanted := len(named(w.Slots, failsOver)) > 0 && w.Waits; {
 	case !known || now.value != "" && !strings.HasPrefix(now.value, w.Prefix):
 		return nil
 	case !wanted:
 		return w.Release(w.Prefix)
-	case w.PartnerSlot == "" || w.PartnerSlot == now.value:
+	case w.StandbySlot == "" || w.StandbySlot == now.value:
 		return nil
 	}
-	return []string{"ALTER SYSTEM SET " + gate + " = " + pgsql.Quote(w.PartnerSlot)}
+	return []string{"ALTER SYSTEM SET " + gate + " = " + pgsql.Quote(w.StandbySlot)}
 }
 
 // Release lets consumers go on without a slot whose name has the prefix.

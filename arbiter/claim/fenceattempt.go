@@ -10,9 +10,9 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// pursuit is the fence of a group's suspect: agree on it in the ledger, shoot, and agree on what it
+// fenceAttempt is the fence of a group's suspect: agree on it in the ledger, shoot, and agree on what it
 // proved.
-type pursuit struct {
+type fenceAttempt struct {
 	running   bool          // a fence is under way here
 	calledOff bool          // and was called off
 	ifOff     bool          // see [Fence.IfOff]
@@ -27,13 +27,13 @@ type pursuit struct {
 
 // may reports whether the right to shoot stands: the epoch is ours and kept (owns), the suspect may
 // be fenced, and a shot under way is still aimed at it.
-func (p *pursuit) may(now time.Duration, known *facts, owns bool) bool {
+func (p *fenceAttempt) may(now time.Duration, known *facts, owns bool) bool {
 	return owns && known.mayBeFenced(now) && (!p.running || p.target == known.group.Suspect)
 }
 
 // next is what the holder of an epoch does while somebody else may still have the addresses up. A
 // proposal may be made if free is set.
-func (p *pursuit) next(now time.Duration, known *facts, owns, free bool) (Action, reason) {
+func (p *fenceAttempt) next(now time.Duration, known *facts, owns, free bool) (Action, reason) {
 	group, suspect := known.group, known.group.Suspect
 	other, open := known.rec.OpenFence(suspect.Node)
 	assumed, may := known.assumes()
@@ -78,9 +78,9 @@ func (p *pursuit) next(now time.Duration, known *facts, owns, free bool) (Action
 	case !open || !known.intends(other):
 		return Propose{arbiter.Intent{
 			Group: known.cfg.Group, Boot: known.cfg.Self, Epoch: group.Epoch, Suspect: suspect, Restore: known.cutsRunningNewBoot(now, suspect),
-			Rival: arbiter.Rival{Boot: other.By, Beat: known.rec.Nodes[other.By.Node].Beat},
+			Rival: arbiter.Rival{Boot: other.By, Renewals: known.rec.Nodes[other.By.Node].Renewals},
 		}}, because(problem.ReasonFencing, "preparing to fence "+suspect.Node)
-	case now-known.renewedAt > 2*Beat(known.cfg.TTL): // the intent was the first thing to be agreed after a pause
+	case now-known.renewedAt > 2*RenewInterval(known.cfg.TTL): // the intent was the first thing to be agreed after a pause
 		return nil, awaitingLedger
 	}
 	p.running, p.target, p.ifOff = true, suspect, now < known.reconnectedBy()
@@ -90,7 +90,7 @@ func (p *pursuit) next(now time.Duration, known *facts, owns, free bool) (Action
 }
 
 // ended takes what came of a fence.
-func (p *pursuit) ended(now time.Duration, e Fenced) {
+func (p *fenceAttempt) ended(now time.Duration, e Fenced) {
 	p.running, p.calledOff, p.proof = false, false, &e
 	if e.Commanded {
 		p.commanded = e.Suspect
@@ -103,7 +103,7 @@ func (p *pursuit) ended(now time.Duration, e Fenced) {
 
 // settle gives the ledger the outcome that it does not have yet, whoever holds the group by now:
 // the target's power is a fact. It is nil when there is none, or no proposal may be made (free).
-func (p *pursuit) settle(known *facts, free bool) Action {
+func (p *fenceAttempt) settle(known *facts, free bool) Action {
 	if p.proof == nil {
 		return nil
 	}
@@ -116,7 +116,7 @@ func (p *pursuit) settle(known *facts, free bool) Action {
 	return nil
 }
 
-func (p *pursuit) report(known *facts, open arbiter.Fence) Action {
+func (p *fenceAttempt) report(known *facts, open arbiter.Fence) Action {
 	e := p.proof
 	if e.Off {
 		restore := p.commanded == e.Suspect && known.cutsNewBoot(e.Suspect)
@@ -129,7 +129,7 @@ func (p *pursuit) report(known *facts, open arbiter.Fence) Action {
 }
 
 // answered takes the ledger's answer to a report, or to other evidence.
-func (p *pursuit) answered(e Proposed) {
+func (p *fenceAttempt) answered(e Proposed) {
 	refused := arbiter.RefusedAs(e.Err) != ""
 	switch c := e.Command.(type) {
 	case arbiter.Clear:
@@ -152,7 +152,7 @@ const maxMisses = 3
 // our path to the suspect's devices that is broken, and another member is there to try its own.
 // Nothing is under way then, and the suspect stays the suspect: the next owner must prove it off as
 // well.
-func (p *pursuit) yields(now time.Duration, known *facts, e Fenced) string {
+func (p *fenceAttempt) yields(now time.Duration, known *facts, e Fenced) string {
 	other := slices.ContainsFunc(known.cfg.Peers, func(name string) bool {
 		return name != e.Suspect.Node && name != known.cfg.Self.Node && known.alive(name, now) && known.maySucceed(name)
 	})

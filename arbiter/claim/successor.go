@@ -14,10 +14,10 @@ import (
 
 // PromiseRequest is what a holder sends to an heir.
 type PromiseRequest struct {
-	Boot arbiter.Boot `json:"boot"`
-	Era  uint64       `json:"era"`  // of its ledger, see [arbiter.Record.Era]
-	Beat uint64       `json:"beat"` // its newest one that it knows to be agreed
-	Up   int          `json:"up"`   // how many protected groups it has up
+	Boot     arbiter.Boot `json:"boot"`
+	Era      uint64       `json:"era"`  // of its ledger, see [arbiter.Record.Era]
+	Renewals uint64       `json:"beat"` // its newest one that it knows to be agreed
+	Up       int          `json:"up"`   // how many protected groups it has up
 }
 
 // Promise is an heir's answer. Without a Refusal it takes nothing from that holder for a lease.
@@ -42,13 +42,13 @@ func (s *Shared) Promise(now time.Duration, r arbiter.Record, req PromiseRequest
 		return "the ledger was restored or moved"
 	case !r.Current(req.Boot):
 		return node + " has registered again after a reboot, or was declared dead"
-	case p.At == p.Began && p.Node.Beat < req.Beat: // it never beat in this ledger, which may be a backup
+	case p.At == p.Began && p.Node.Renewals < req.Renewals: // it never beat in this ledger, which may be a backup
 		return "the member declined, because its copy of the cluster state is older than that of " + node
-	case s.lostBeat(req, ttl):
+	case s.lostRenewal(req, ttl):
 		return "the ledger has lost the last lease renewal of " + node
 	case fenced:
 		return node + " is being fenced"
-	case held < req.Up && p.Node.Beat >= req.Beat: // our record has all its takes
+	case held < req.Up && p.Node.Renewals >= req.Renewals: // our record has all its takes
 		return node + " has a group up that it no longer holds"
 	case s.Outage.outlasts(now, p, ttl, margin) && now >= p.ExpiresAt(ttl, margin): // a late request
 		return "the lease of " + node + " has expired"
@@ -88,7 +88,7 @@ func (p Pulse) ExpiresAt(ttl, margin time.Duration) time.Duration {
 // keptUntil is when this node's promises to a group's superseded suspect have run out. Up to its first
 // record, this process or a former one may have given some that nobody remembers.
 func (p Pulses) keptUntil(g *arbiter.Group, firstRecord, ttl, margin time.Duration) time.Duration {
-	if g.Promise.Heirs == "" {
+	if g.Promise.Successors == "" {
 		return 0
 	}
 	return max(firstRecord, p[g.Suspect.Node].PromisedAt) + Takeover(max(ttl, g.Promise.TTL()), margin)
@@ -115,27 +115,27 @@ func (f *facts) expired(node string, now time.Duration) bool {
 // keptUntil is when no boot can renew the group by promises any more, although it is not the holder.
 func (f *facts) keptUntil() time.Duration {
 	switch g := &f.from; {
-	case g.Promise.Heirs != "":
+	case g.Promise.Successors != "":
 		return f.promises().keptUntil(g, f.firstSeen, f.cfg.TTL, f.cfg.Margin)
 	case g.Promise.TTLMS > 0: // heirs that have the ledger refuse within a beat
 		ttl := max(f.cfg.TTL, g.Promise.TTL())
-		return f.promiseSeen + Beat(ttl) + Takeover(ttl, f.cfg.Margin)
+		return f.promiseSeen + RenewInterval(ttl) + Takeover(ttl, f.cfg.Margin)
 	case g.Evidence == arbiter.OperatorAttested && f.rec.Nodes[g.Previous].Fenced && f.promises()[g.Previous].PromisedAt > 0:
 		return f.promises()[g.Previous].PromisedAt + f.takeover(g.Previous) // the operator asked a node that gave none
 	}
 	return 0
 }
 
-// WhyNoHeir says why a node may not take a group whose holder is silent. It is zero if it may.
-func WhyNoHeir(r arbiter.Record, g arbiter.Group, node string) problem.Problem {
-	heirs := r.HeirsOf(g)
-	if !heirs.Exclude(node) {
+// WhyNoSuccessor says why a node may not take a group whose holder is silent. It is zero if it may.
+func WhyNoSuccessor(r arbiter.Record, g arbiter.Group, node string) problem.Problem {
+	successors := r.SuccessorsOf(g)
+	if !successors.Exclude(node) {
 		return problem.Problem{}
 	}
 	holder := cmp.Or(g.Holder.Node, g.Suspect.Node)
 	p := problem.Problem{
-		Code: problem.ReasonNoHeir, Node: holder, Remedy: "if " + holder + " is certainly off", Command: confirm(holder),
-		What: holder + " may still hold the group in failsafe mode, which only " + strings.Join(heirs.Names(), " or ") + " can rule out",
+		Code: problem.ReasonNoSuccessor, Node: holder, Remedy: "if " + holder + " is certainly off", Command: confirm(holder),
+		What: holder + " may still hold the group in failsafe mode, which only " + strings.Join(successors.Names(), " or ") + " can rule out",
 	}
 	if !g.Accept.Takes(arbiter.OperatorAttested) {
 		p.Remedy, p.Command = "to power off "+holder, problem.Solevip("fence", "off", holder, "--force")
@@ -148,10 +148,10 @@ func WhyNoHeir(r arbiter.Record, g arbiter.Group, node string) problem.Problem {
 func (c *Cycler) lapse(s Situation) Action {
 	var first string
 	for name, g := range s.Record.Groups {
-		if g.Promise.Heirs == "" || g.Promise.Heirs.Exclude(c.Self.Node) || first != "" && name > first {
+		if g.Promise.Successors == "" || g.Promise.Successors.Exclude(c.Self.Node) || first != "" && name > first {
 			continue
 		}
-		if s.Record.AwaitsHeir(g) && s.Now >= s.Pulses.keptUntil(&g, c.firstSeen, c.TTL, c.Margin) {
+		if s.Record.AwaitsSuccessor(g) && s.Now >= s.Pulses.keptUntil(&g, c.firstSeen, c.TTL, c.Margin) {
 			first = name
 		}
 	}

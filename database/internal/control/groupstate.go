@@ -12,14 +12,14 @@ import (
 
 // ledgerView is the group's state in the ledger, with what the machine derives from it.
 type ledgerView struct {
-	dbstate.Standing
+	dbstate.GroupState
 
 	servers            []proof.Side // of Members, parsed once for the many decisions that read them
 	promotionPositions []string     // of [arbiter.Data.PastPromotions], likewise
 }
 
 func (e Recorded) apply(m *Machine, _ time.Duration) {
-	was, g := m.ledger, ledgerView{Standing: e.Standing}
+	was, g := m.ledger, ledgerView{GroupState: e.GroupState}
 	if g.servers = was.servers; g.Data != was.Data || !slices.Equal(g.Members, was.Members) {
 		g.servers = nil // copies of the machine share the old slice
 		for _, member := range g.Members {
@@ -33,12 +33,12 @@ func (e Recorded) apply(m *Machine, _ time.Duration) {
 		}
 	}
 	m.ledger = g
-	if g.Data.Writer != was.Data.Writer {
+	if g.Data.Primary != was.Data.Primary {
 		m.beginRejoin(was)
 	}
-	reported := g.Data.Writer != was.Data.Writer || !slices.Equal(g.Members, was.Members)
+	reported := g.Data.Primary != was.Data.Primary || !slices.Equal(g.Members, was.Members)
 	if reported {
-		m.trust.primaryLacksData = !g.isPrimary() && g.serverOf(g.Data.Writer).Lacks != ""
+		m.trust.primaryLacksData = !g.isPrimary() && g.serverOf(g.Data.Primary).Lacks != ""
 	}
 	if g.mayLoseHistory() {
 		m.trust.gap.recordGap()
@@ -57,12 +57,12 @@ func (e Recorded) apply(m *Machine, _ time.Duration) {
 	}
 }
 
-// Standing returns the group's state in the ledger.
-func (m *Machine) Standing() dbstate.Standing { return m.ledger.Standing }
+// GroupState returns the group's state in the ledger.
+func (m *Machine) GroupState() dbstate.GroupState { return m.ledger.GroupState }
 
 // Primary returns the primary that the ledger names.
 func (m *Machine) Primary() dbstate.Peer {
-	primary, _ := m.ledger.findMember(m.ledger.Data.Writer)
+	primary, _ := m.ledger.findMember(m.ledger.Data.Primary)
 	return primary.Peer
 }
 
@@ -76,7 +76,7 @@ func (g ledgerView) serverOf(node string) proof.Side {
 	}
 	m, _ := g.findMember(node)
 	report := m.Report
-	report.Life = m.Life
+	report.RunID = m.RunID
 	return proof.SideOf(node, report, g.Data, m.Fresh)
 }
 
@@ -88,16 +88,16 @@ func (g ledgerView) findMember(name string) (dbstate.Member, bool) {
 	return g.Members[i], true
 }
 
-func (g ledgerView) isPrimary() bool { return g.Data.Writer == g.Self }
-func (g ledgerView) isStandby() bool { return g.Data.Partner == g.Self }
+func (g ledgerView) isPrimary() bool { return g.Data.Primary == g.Self }
+func (g ledgerView) isStandby() bool { return g.Data.Standby == g.Self }
 
 // hasStandby reports whether this node is the last primary, and its standby may take over.
-func (g ledgerView) hasStandby() bool { return g.isPrimary() && g.Data.Partner != "" }
+func (g ledgerView) hasStandby() bool { return g.isPrimary() && g.Data.Standby != "" }
 
 // hasIntactStandby also requires that the standby has reported no restart.
 func (g ledgerView) hasIntactStandby() bool {
-	standby, _ := g.findMember(g.Data.Partner)
-	return g.hasStandby() && standby.Life == g.Data.Life
+	standby, _ := g.findMember(g.Data.Standby)
+	return g.hasStandby() && standby.RunID == g.Data.RunID
 }
 
 // combineReports puts this primary's own facts beside a member's report, for package proof to
@@ -106,7 +106,7 @@ func (g ledgerView) combineReports(own proof.Facts, node string) proof.Pair {
 	primary := proof.Side{Node: g.Self, Facts: own, Reports: true, Fresh: true, Trusted: true}
 	m, _ := g.findMember(node)
 	return proof.Pair{
-		Writer: primary, Partner: g.serverOf(node), Serial: g.Data.Serial, Life: g.Data.Life, Outdated: m.Outdated,
+		Primary: primary, Standby: g.serverOf(node), Serial: g.Data.Serial, RunID: g.Data.RunID, Outdated: m.Outdated,
 	}
 }
 
@@ -114,14 +114,14 @@ func (g ledgerView) combineReports(own proof.Facts, node string) proof.Pair {
 // act on.
 func (g ledgerView) summarizeReports() (all string) {
 	if len(g.Members) > 2 {
-		all = g.serverOf(g.Data.Writer).Nominee
+		all = g.serverOf(g.Data.Primary).Nominee
 	}
-	if !g.isPrimary() && g.Data.Partner == "" && g.serverOf(g.Data.Writer).Waits {
+	if !g.isPrimary() && g.Data.Standby == "" && g.serverOf(g.Data.Primary).Waits {
 		all += " waits"
 	}
 	for _, m := range g.Members {
 		if m.Node != g.Self && g.isPrimary() {
-			all += m.Life + m.Unfit + g.serverOf(m.Node).Gist()
+			all += m.RunID + m.Ineligible + g.serverOf(m.Node).Gist()
 		}
 	}
 	return all
@@ -139,8 +139,8 @@ func (g ledgerView) buildExpect() (e dbstate.Expected) {
 			e.MayAcknowledge = append(e.MayAcknowledge, m.Peer)
 		}
 	}
-	if standby, _ := g.findMember(g.Data.Partner); g.isPrimary() {
-		e.Partner = standby.Peer
+	if standby, _ := g.findMember(g.Data.Standby); g.isPrimary() {
+		e.Standby = standby.Peer
 	}
 	e.Deposed = g.Data.Former == g.Self && !g.isPrimary() || g.Data.Fork(g.Self) != ""
 	if g.Data.Clean {

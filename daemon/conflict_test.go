@@ -19,10 +19,10 @@ import (
 
 // street is where the nodes' neighbours are. One of them may have the address.
 type street struct {
-	mu       sync.Mutex
-	stranger bool
-	stuck    chan struct{} // if not nil, a question blocks until this is closed
-	asked    int
+	mu              sync.Mutex
+	addressConflict bool
+	stuck           chan struct{} // if not nil, a question blocks until this is closed
+	asked           int
 }
 
 // onStreet asks there for a node.
@@ -34,35 +34,35 @@ type onStreet struct {
 
 func (k onStreet) Ask(groups ...string) error {
 	k.street.mu.Lock()
-	stranger, stuck := k.stranger, k.stuck
+	addressConflict, stuck := k.addressConflict, k.stuck
 	k.asked += len(groups)
 	k.street.mu.Unlock()
 	if stuck != nil {
 		<-stuck
 	}
 	for _, g := range groups {
-		if stranger && k.call("ask", g) == nil {
+		if addressConflict && k.call("ask", g) == nil {
 			k.heard <- g
 		}
 	}
 	return nil
 }
 
-func (k onStreet) Strangers(ctx context.Context, deliver func(string, claim.Stranger)) error {
+func (k onStreet) AddressConflicts(ctx context.Context, deliver func(string, claim.AddressConflict)) error {
 	for {
 		select {
 		case g := <-k.heard:
-			deliver(g, claim.Stranger{Address: "10.0.0.100", Interface: "eth0", MAC: "02:00:00:00:00:99"})
+			deliver(g, claim.AddressConflict{Address: "10.0.0.100", Interface: "eth0", MAC: "02:00:00:00:00:99"})
 		case <-ctx.Done():
 			return nil
 		}
 	}
 }
 
-func (s *street) set(stranger bool) {
+func (s *street) set(addressConflict bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.stranger = stranger
+	s.addressConflict = addressConflict
 }
 
 // neighbourhood has the cluster's nodes ask, and keeps what their logs say.
@@ -99,11 +99,11 @@ func (j *journal) about(text string) (out []string) {
 	return out
 }
 
-var theStranger = []api.Stranger{{Address: "10.0.0.100", Interface: "eth0", MAC: "02:00:00:00:00:99"}}
+var theConflict = []api.AddressConflict{{Address: "10.0.0.100", Interface: "eth0", MAC: "02:00:00:00:00:99"}}
 
 // An old server has the address still when the cluster is started for the first time. An operator
 // decides.
-func TestStrangerAtTheFirstClaim(t *testing.T) {
+func TestAddressConflictAtTheFirstClaim(t *testing.T) {
 	story(t, func(t *testing.T, c *cluster) {
 		link, log := neighbourhood(c)
 		link.set(true)
@@ -111,7 +111,7 @@ func TestStrangerAtTheFirstClaim(t *testing.T) {
 		time.Sleep(time.Minute)
 		c.want("binds", c.tape.count("db1 binds")+c.tape.count("db2 binds"), 0)
 		g := c.db("db1")
-		if !slices.Equal(g.Contested, theStranger) {
+		if !slices.Equal(g.Contested, theConflict) {
 			t.Errorf("contested by %v", g.Contested)
 		}
 		says := "group db has an address conflict: another host has 10.0.0.100 (MAC address 02:00:00:00:00:99, on eth0), so the VIP is not brought up"
@@ -139,7 +139,7 @@ func TestStrangerAtTheFirstClaim(t *testing.T) {
 }
 
 // Nobody has the address: the first claim ever is as fast as without asking.
-func TestNoStrangerAtTheFirstClaim(t *testing.T) {
+func TestNoAddressConflictAtTheFirstClaim(t *testing.T) {
 	var took [2]time.Duration
 	for i := range took {
 		story(t, func(t *testing.T, c *cluster) {
@@ -160,14 +160,14 @@ func TestNoStrangerAtTheFirstClaim(t *testing.T) {
 }
 
 // Forged answers come without end, and a link takes no question: neither delays a failover.
-func TestStrangerDelaysNoFailover(t *testing.T) {
+func TestAddressConflictDelaysNoFailover(t *testing.T) {
 	for name, stuck := range map[string]bool{"forged answers": false, "a link that is stuck": true} {
 		t.Run(name, func(t *testing.T) {
 			story(t, func(t *testing.T, c *cluster) {
 				link, _ := neighbourhood(c)
 				c.held()
 				link.mu.Lock()
-				link.stranger = !stuck
+				link.addressConflict = !stuck
 				if stuck {
 					link.stuck = make(chan struct{})
 					defer close(link.stuck)
@@ -188,7 +188,7 @@ func TestStrangerDelaysNoFailover(t *testing.T) {
 
 // A machine gets the address by mistake while a node holds it. The holder stays, says so, and says
 // when it is over.
-func TestStrangerWhileHolding(t *testing.T) {
+func TestAddressConflictWhileHolding(t *testing.T) {
 	for _, protection := range []arbiter.Protection{arbiter.ProtectVRRP, arbiter.ProtectLease} {
 		t.Run(string(protection), func(t *testing.T) {
 			story(t, func(t *testing.T, c *cluster) {

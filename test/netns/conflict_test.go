@@ -13,7 +13,7 @@ import (
 
 // The old server still has the VIP when the cluster starts for the first time. Nobody claims it before
 // an operator says so. From then on the old server delays nothing, not even a take-over.
-func TestStranger(t *testing.T) {
+func TestAddressConflict(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	c := newClusterOff(t)
@@ -26,7 +26,7 @@ func TestStranger(t *testing.T) {
 	c.must(err)
 	mac := strings.TrimSpace(link)
 	contested := func(s api.Status) bool {
-		return slices.ContainsFunc(lab.GroupOf(s).Contested, func(s api.Stranger) bool { return s.MAC == mac })
+		return slices.ContainsFunc(lab.GroupOf(s).Contested, func(s api.AddressConflict) bool { return s.MAC == mac })
 	}
 	c.must(c.Up())
 	for _, node := range []string{"db1", "db2"} {

@@ -27,7 +27,7 @@ type intent struct {
 func (a *Audit) intends(c arbiter.Command, before, after arbiter.Record) {
 	a.tracksPower(c, before, after)
 	for node, n := range after.Nodes {
-		if n.Beat != before.Nodes[node].Beat {
+		if n.Renewals != before.Nodes[node].Renewals {
 			a.stirred[node] = a.w.now
 		}
 	}
@@ -77,10 +77,10 @@ func (a *Audit) pauses(c arbiter.Command) {
 	if _, renews := renewal(c); !renews {
 		return
 	}
-	if a.w.now > a.beatAt+a.w.plan.TTL {
+	if a.w.now > a.renewalAt+a.w.plan.TTL {
 		a.resumed = a.w.now
 	}
-	a.beatAt = a.w.now
+	a.renewalAt = a.w.now
 }
 
 // justNow is how long ago the same instant may be: what happens inside of a daemon takes no time
@@ -134,7 +134,7 @@ func (a *Audit) entitled(p *Process, s fence.Shot, target *Node) {
 	a.keepsGrace(p, s, target)
 	t := target.process
 	well := t != nil && !t.paused && !target.cutOut && !target.cutIn && t.boot.String() == s.Boot
-	if since := a.w.now - a.resumed; well && since < claim.Beat(a.w.plan.TTL) {
+	if since := a.w.now - a.resumed; well && since < claim.RenewInterval(a.w.plan.TTL) {
 		a.w.fail("G3", "%v shoots %v, which is well, %v after the ledger stood still", p.boot, s.Boot, since)
 	}
 	if well {

@@ -2,9 +2,9 @@ package arbiter
 
 import "fmt"
 
-// Revive tells that a node which this boot had fenced was given its power back, or that this failed. It is
+// ReportPowerOn tells that a node which this boot had fenced was given its power back, or that this failed. It is
 // for people, and changes nothing: the boot that was fenced is over, whatever becomes of its machine.
-type Revive struct {
+type ReportPowerOn struct {
 	Boot   Boot   `json:"boot"` // the fencer
 	Target Boot   `json:"target"`
 	On     bool   `json:"on"` // the devices read on
@@ -19,16 +19,16 @@ type Revive struct {
 }
 
 // Actor is the node in whose name the command acts.
-func (c Revive) Actor() string { return c.Boot.Node }
+func (c ReportPowerOn) Actor() string { return c.Boot.Node }
 
-func (c Revive) String() string {
+func (c ReportPowerOn) String() string {
 	if c.On {
 		return fmt.Sprintf("power on %v by %v: on", c.Target, c.Boot)
 	}
 	return fmt.Sprintf("power on %v by %v: not on", c.Target, c.Boot)
 }
 
-func (c Revive) apply(r Record) (Record, error) {
+func (c ReportPowerOn) apply(r Record) (Record, error) {
 	if err := registered(r, c.Boot); err != nil {
 		return r, err
 	}

@@ -8,12 +8,12 @@ import (
 
 // A machine that has addresses of several groups is one problem.
 func TestContested(t *testing.T) {
-	old := func(address string) api.Stranger {
-		return api.Stranger{Address: address, Interface: "eth0", MAC: "02:00:00:00:00:99"}
+	old := func(address string) api.AddressConflict {
+		return api.AddressConflict{Address: address, Interface: "eth0", MAC: "02:00:00:00:00:99"}
 	}
 	s := api.Status{Node: "db1", Version: "1", Groups: []api.Group{
-		{Name: "web", Protection: "vrrp", Up: true, Contested: []api.Stranger{old("10.0.0.100"), old("10.0.0.101")}},
-		{Name: "mail", Protection: "vrrp", Contested: []api.Stranger{{Address: "10.0.0.102", Interface: "eth0", MAC: "02:00:00:00:00:98"}}},
+		{Name: "web", Protection: "vrrp", Up: true, Contested: []api.AddressConflict{old("10.0.0.100"), old("10.0.0.101")}},
+		{Name: "mail", Protection: "vrrp", Contested: []api.AddressConflict{{Address: "10.0.0.102", Interface: "eth0", MAC: "02:00:00:00:00:98"}}},
 	}}
 	s.Warnings = []string{ // in the words of 0.2.0
 		"group web is contested: another machine has 10.0.0.100 (MAC address 02:00:00:00:00:99, on eth0), too, and clients reach one or the other; take the address away there",

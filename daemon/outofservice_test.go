@@ -10,12 +10,12 @@ import (
 	"github.com/solevip/solevip/daemon"
 )
 
-func TestANodeOnStandbyHandsOverAndTakesNothing(t *testing.T) {
+func TestANodeOutOfServiceHandsOverAndTakesNothing(t *testing.T) {
 	story(t, func(t *testing.T, c *cluster) {
 		c.held()
-		say := func(on, node string, standby bool) {
+		say := func(on, node string, outOfService bool) {
 			t.Helper()
-			if err := c.machine[on].running.Standby(t.Context(), api.StandbyRequest{Node: node, On: standby, Operator: "ann", Reason: "new disks"}); err != nil {
+			if err := c.machine[on].running.OutOfService(t.Context(), api.OutOfServiceRequest{Node: node, On: outOfService, Operator: "ann", Reason: "new disks"}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -42,7 +42,7 @@ func TestANodeOnStandbyHandsOverAndTakesNothing(t *testing.T) {
 }
 
 // Commands that take a node away judge by this whether a peer would take over.
-func TestOtherNodesSeeWhoIsUnfitForAVRRPGroup(t *testing.T) {
+func TestOtherNodesSeeWhoIsIneligibleForAVRRPGroup(t *testing.T) {
 	story(t, func(t *testing.T, c *cluster) {
 		c.alter = func(node string, o *daemon.Options) {
 			plain := daemon.Group{Name: "plain", Protection: arbiter.ProtectVRRP, Member: true, Priority: map[string]uint8{"db1": 100, "db2": 200}}
@@ -54,7 +54,7 @@ func TestOtherNodesSeeWhoIsUnfitForAVRRPGroup(t *testing.T) {
 		c.held()
 		time.Sleep(takeover)
 		s := c.status("db1")
-		c.want("db2", s.Nodes[1].Unfit["plain"], "its hook is missing")
+		c.want("db2", s.Nodes[1].Ineligible["plain"], "its hook is missing")
 		c.want("members", strings.Join(s.Groups[1].Members, " "), "db2 db1")
 	})
 }

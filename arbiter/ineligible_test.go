@@ -24,9 +24,9 @@ func TestReasonsInTheLedgerAreShort(t *testing.T) {
 }
 
 func TestANodeSaysWhatItCanNotTake(t *testing.T) {
-	n := Node{Unfit: Unfit(map[string]string{"db": "the check\nis bad", "web": "no permission"})}
+	n := Node{Ineligible: Ineligible(map[string]string{"db": "the check\nis bad", "web": "no permission"})}
 	for group, want := range map[string]string{"db": "the check is bad", "web": "no permission", "d": "", "mail": ""} {
-		if got := n.WhyUnfit(group); got != want {
+		if got := n.WhyIneligible(group); got != want {
 			t.Errorf("%s: %q, want %q", group, got, want)
 		}
 	}
@@ -34,16 +34,16 @@ func TestANodeSaysWhatItCanNotTake(t *testing.T) {
 	for i := range 250 {
 		many[fmt.Sprintf("group-%03d", i)] = strings.Repeat("why ", 70)
 	}
-	n = Node{Unfit: Unfit(many)}
-	if got := n.WhyUnfit("group-249"); got == "" || len(n.Unfit) > maxUnfit+250*40 {
-		t.Errorf("group-249: %q, %d bytes in all", got, len(n.Unfit))
+	n = Node{Ineligible: Ineligible(many)}
+	if got := n.WhyIneligible("group-249"); got == "" || len(n.Ineligible) > maxIneligible+250*40 {
+		t.Errorf("group-249: %q, %d bytes in all", got, len(n.Ineligible))
 	}
 }
 
-func TestAReplicaStaysUnfit(t *testing.T) {
-	n := Node{Unfit: Unfit(map[string]string{"shop": "no primary", "web": "GET /replica\tfailed"}) + Replica("shop", "Patroni")}
-	if n.WhyUnfit("shop") != "no primary" || len(n.AllUnfit()) != 2 {
-		t.Errorf("the reasons are %q", n.AllUnfit())
+func TestAReplicaStaysIneligible(t *testing.T) {
+	n := Node{Ineligible: Ineligible(map[string]string{"shop": "no primary", "web": "GET /replica\tfailed"}) + Replica("shop", "Patroni")}
+	if n.WhyIneligible("shop") != "no primary" || len(n.AllIneligible()) != 2 {
+		t.Errorf("the reasons are %q", n.AllIneligible())
 	}
 	if got := n.Managers(); len(got) != 1 || got["shop"] != "Patroni" {
 		t.Errorf("the managers are %q", got)

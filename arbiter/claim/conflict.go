@@ -10,16 +10,16 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// Stranger is a machine outside of the cluster that says on the link that it has one of the group's
+// AddressConflict is a machine outside of the cluster that says on the link that it has one of the group's
 // addresses. It may be the old server that was never switched off, or one that got the address by
 // mistake.
-type Stranger struct {
+type AddressConflict struct {
 	Address   string // as a permit calls it
 	Interface string // of this machine, by which the stranger was heard
 	MAC       string
 }
 
-func (s Stranger) String() string {
+func (s AddressConflict) String() string {
 	return fmt.Sprintf("%s at %s on %s", s.Address, s.MAC, s.Interface)
 }
 
@@ -38,7 +38,7 @@ func (a Ask) String() string    { return "ask the link who has " + a.Group }
 func (a Defend) String() string { return "announce again: another host has " + a.Group }
 
 // Answered says that a stranger was heard.
-type Answered struct{ Stranger }
+type Answered struct{ AddressConflict }
 
 // Insisted is an operator's decision to claim the group although a stranger has its addresses. It
 // counts until an instant.
@@ -62,10 +62,10 @@ const (
 	defendPause  = 10 * time.Second // DEFEND_INTERVAL of RFC 5227
 )
 
-// strangers is what was heard on the link about the group's addresses. Anybody can forge an answer,
+// addressConflicts is what was heard on the link about the group's addresses. Anybody can forge an answer,
 // so answers never delay a failover and never make a holder yield. They have two effects: a group's
 // first claim ever waits, and a holder reports the stranger and announces the addresses again.
-type strangers struct {
+type addressConflicts struct {
 	found    map[string]*sighting // by address
 	holding  bool                 // the addresses are up here
 	asking   bool                 // the group's first claim ever is due
@@ -78,7 +78,7 @@ type strangers struct {
 
 // sighting is one stranger.
 type sighting struct {
-	Stranger
+	AddressConflict
 	first, last time.Duration
 }
 
@@ -93,34 +93,34 @@ func (s sighting) gone() time.Duration {
 }
 
 // sure lists those that are real.
-func (s *strangers) sure() []Stranger {
+func (s *addressConflicts) sure() []AddressConflict {
 	if len(s.found) == 0 {
 		return nil
 	}
-	var out []Stranger
+	var out []AddressConflict
 	for _, address := range slices.Sorted(maps.Keys(s.found)) {
 		if x := s.found[address]; x.sure() {
-			out = append(out, x.Stranger)
+			out = append(out, x.AddressConflict)
 		}
 	}
 	return out
 }
 
 // watch forgets strangers that are gone, and begins anew when a claim or a tenure does.
-func (s *strangers) watch(now time.Duration, holding bool, jitter time.Duration) {
+func (s *addressConflicts) watch(now time.Duration, holding bool, jitter time.Duration) {
 	switch {
 	case holding && !s.holding:
 		s.holding, s.asking = true, false
 		s.askAt = now + listenTime + jitter/(AskPause/listenTime)
 	case s.holding && !holding, s.asking && now > s.askAt+listenTime:
-		*s = strangers{insisted: s.insisted, foreign: s.foreign}
+		*s = addressConflicts{insisted: s.insisted, foreign: s.foreign}
 	}
 	maps.DeleteFunc(s.found, func(_ string, x *sighting) bool { return now >= x.gone() })
 }
 
 // answered takes note of a stranger, and reports whether to defend the addresses that are bound
 // here.
-func (s *strangers) answered(now time.Duration, e Stranger, bound string) (defend bool) {
+func (s *addressConflicts) answered(now time.Duration, e AddressConflict, bound string) (defend bool) {
 	if !s.asking && !(s.holding && covers(bound, e.Address)) {
 		return false
 	}
@@ -133,7 +133,7 @@ func (s *strangers) answered(now time.Duration, e Stranger, bound string) (defen
 		s.found[e.Address] = x
 		s.askAt = min(s.askAt, now+doubtTime)
 	}
-	x.Stranger, x.last = e, now
+	x.AddressConflict, x.last = e, now
 	if !s.holding || now < s.defendAt {
 		return false
 	}
@@ -149,7 +149,7 @@ func covers(set, address string) bool {
 
 // ask is a holder's next question when it is due, or nil. It goes out with the step that a holder
 // makes at each beat anyway, so that questions cost no wake-ups.
-func (s *strangers) ask(now time.Duration, cfg *Config) Action {
+func (s *addressConflicts) ask(now time.Duration, cfg *Config) Action {
 	if !cfg.Asks || !s.holding || now < s.askAt {
 		return nil
 	}
@@ -159,7 +159,7 @@ func (s *strangers) ask(now time.Duration, cfg *Config) Action {
 
 // pause is the time until the next question: none when there is no stranger, doubt when one has
 // answered once.
-func (s *strangers) pause(none, doubt time.Duration) time.Duration {
+func (s *addressConflicts) pause(none, doubt time.Duration) time.Duration {
 	pause := none
 	for _, x := range s.found {
 		if !x.sure() {
@@ -172,12 +172,12 @@ func (s *strangers) pause(none, doubt time.Duration) time.Duration {
 
 // alone reports whether the group's first claim ever may go on: the link was asked for long enough,
 // and no stranger has one of these addresses.
-func (s *strangers) alone(now time.Duration, addresses string) bool {
+func (s *addressConflicts) alone(now time.Duration, addresses string) bool {
 	return now < s.insisted || s.asking && now >= s.began+listenTime && s.inTheWay(addresses) == nil
 }
 
 // inTheWay is a stranger that has one of the addresses.
-func (s *strangers) inTheWay(addresses string) *sighting {
+func (s *addressConflicts) inTheWay(addresses string) *sighting {
 	var found *sighting
 	for address, x := range s.found {
 		if covers(addresses, address) && (found == nil || address < found.Address) {
@@ -189,7 +189,7 @@ func (s *strangers) inTheWay(addresses string) *sighting {
 
 // listen asks on the link before a group's first claim ever. It uses the last second of the time
 // for which the node listens for adverts, so that the claim comes no later.
-func (s *strangers) listen(now time.Duration, group, addresses string) (Action, reason) {
+func (s *addressConflicts) listen(now time.Duration, group, addresses string) (Action, reason) {
 	if now < s.foreign-listenTime {
 		s.asking = false
 		return nil, checkingLink
@@ -208,7 +208,7 @@ func (s *strangers) listen(now time.Duration, group, addresses string) (Action, 
 }
 
 // listensAt lists when the questions before a first claim ever go on.
-func (s *strangers) listensAt() []time.Duration {
+func (s *addressConflicts) listensAt() []time.Duration {
 	if s.holding {
 		return nil
 	}

@@ -2,7 +2,7 @@ package arbiter
 
 import "testing"
 
-func TestAStandbyOutlivesTheBoot(t *testing.T) {
+func TestOutOfServiceOutlivesTheBoot(t *testing.T) {
 	boot := func(kernel string) Boot { return Boot{Node: "db1", Kernel: kernel, Incarnation: "i"} }
 	r := Record{}
 	do := func(c Command, want Code) {
@@ -14,16 +14,16 @@ func TestAStandbyOutlivesTheBoot(t *testing.T) {
 		r = next
 	}
 	do(Register{Boot: boot("k1"), Knows: Version, First: true}, "")
-	do(Standby{Node: "db2", Target: "db1", On: true}, Unacceptable) // nobody asked for it
-	do(Standby{Node: "db2", Target: "db3", On: true, Operator: "ann"}, Unacceptable)
-	do(Standby{Node: "db2", Target: "db1", On: true, Operator: "ann", Reason: "new disks"}, "")
-	do(Standby{Node: "db2", Target: "db1", On: true, Operator: "ann"}, Unacceptable)
-	do(Register{Boot: boot("k2"), Seen: r.Nodes["db1"].Beat, Knows: Version}, "")
-	if is := r.Nodes["db1"].Standby; is != "ann: new disks" {
+	do(OutOfService{Node: "db2", Target: "db1", On: true}, Unacceptable) // nobody asked for it
+	do(OutOfService{Node: "db2", Target: "db3", On: true, Operator: "ann"}, Unacceptable)
+	do(OutOfService{Node: "db2", Target: "db1", On: true, Operator: "ann", Reason: "new disks"}, "")
+	do(OutOfService{Node: "db2", Target: "db1", On: true, Operator: "ann"}, Unacceptable)
+	do(Register{Boot: boot("k2"), Seen: r.Nodes["db1"].Renewals, Knows: Version}, "")
+	if is := r.Nodes["db1"].OutOfService; is != "ann: new disks" {
 		t.Errorf("after a reboot: %q", is)
 	}
-	do(Standby{Node: "db1", Target: "db1", Operator: "bob"}, "")
-	if is := r.Nodes["db1"].Standby; is != "" {
+	do(OutOfService{Node: "db1", Target: "db1", Operator: "bob"}, "")
+	if is := r.Nodes["db1"].OutOfService; is != "" {
 		t.Errorf("online: %q", is)
 	}
 }
@@ -46,7 +46,7 @@ func TestTheDrainLock(t *testing.T) {
 	do(SetDrain{Node: "a", Target: "a", State: DrainRunning, Reason: "two\nlines"}, "", "a")
 	do(SetDrain{Node: "b", Target: "b", State: DrainWaiting}, "", "a")
 	do(SetDrain{Node: "b", Target: "b", Seen: 1, State: DrainSwitching}, Busy, "a")
-	do(Register{Boot: boot("a", "k2"), Seen: r.Nodes["a"].Beat, Knows: Version}, "", "a")
+	do(Register{Boot: boot("a", "k2"), Seen: r.Nodes["a"].Renewals, Knows: Version}, "", "a")
 	if d := r.Nodes["a"].Drain; d != (Drain{Serial: 1, State: DrainRunning, Kernel: "k1", Reason: "two lines"}) {
 		t.Errorf("after a reboot: %+v", d)
 	}

@@ -9,21 +9,21 @@ import (
 // Stories about a database whose writer dies at a bad moment. In each, its partner takes over where it may, and the judgement is
 // that of every world: what was acknowledged is there.
 
-// paired lets a world without faults run until the first group's writer has a partner, and returns where they are.
-func (w *World) paired() (writer *Node, known bool) {
+// paired lets a world without faults run until the first group's primary has a standby, and returns where they are.
+func (w *World) paired() (primary *Node, known bool) {
 	w.begun()
 	return w.pairs()
 }
 
-// pairs waits until the writer has a partner. Outside of a calm that begins when the copies of its
+// pairs waits until the primary has a standby. Outside of a calm that begins when the copies of its
 // earlier commands have arrived: each "goes on alone" rightly makes a pairing stale.
-func (w *World) pairs() (writer *Node, known bool) {
+func (w *World) pairs() (primary *Node, known bool) {
 	end := w.now + 10*time.Second
 	if !w.calm {
 		end += copiesLast
 	}
 	for ; w.Found == "" && w.now < end; w.runTo(w.now + 20*time.Millisecond) {
-		if g := w.ledger.record.Groups["g1"]; g.Writes() && g.Data.Partner != "" {
+		if g := w.ledger.record.Groups["g1"]; g.Writes() && g.Data.Standby != "" {
 			return w.machine(g.Holder), true
 		}
 	}
@@ -31,9 +31,9 @@ func (w *World) pairs() (writer *Node, known bool) {
 	return nil, false
 }
 
-// dies ends a writer's machine, and sees all come back.
-func (w *World) dies(writer *Node) {
-	writer.halt("machine crashes")
+// dies ends a primary's machine, and sees all come back.
+func (w *World) dies(primary *Node) {
+	primary.halt("machine crashes")
 	w.runTo(w.now + 15*time.Second)
 	w.heal()
 	w.runTo(w.now + recovery)
@@ -48,8 +48,8 @@ func diesPaired(w *World) {
 	w.data[0].part(4 * time.Second)
 	w.runTo(w.now + 4*time.Second)
 	w.data[0].slow = w.now + 20*time.Second
-	if writer, ok := w.pairs(); ok {
-		w.dies(writer)
+	if primary, ok := w.pairs(); ok {
+		w.dies(primary)
 	}
 }
 
@@ -61,56 +61,56 @@ func diesAlone(w *World) {
 	w.calm = false // from now on commands are copied
 	w.data[0].part(4 * time.Second)
 	w.runTo(w.now + 4*time.Second)
-	writer, ok := w.pairs()
+	primary, ok := w.pairs()
 	if !ok {
 		return
 	}
 	w.data[0].part(20 * time.Second)
 	w.runTo(w.now + w.between(5*time.Second, 15*time.Second))
-	w.dies(writer)
+	w.dies(primary)
 }
 
 // cutOffAlone is a writer that is cut off from its partner, and a moment later from the ledger.
 func cutOffAlone(w *World) {
-	writer, ok := w.paired()
+	primary, ok := w.paired()
 	if !ok {
 		return
 	}
 	w.data[0].part(20 * time.Second)
 	w.runTo(w.now + w.between(time.Second, 2*time.Second))
-	w.cut(writer, 0, 20*time.Second)
+	w.cut(primary, 0, 20*time.Second)
 	w.runTo(w.now + 12*time.Second)
-	w.dies(writer)
+	w.dies(primary)
 }
 
-// diesUnapplied is a writer that dies when its partner has received writes, and applied none of
+// diesUnapplied is a primary that dies when its standby has received writes, and applied none of
 // them. No heartbeat is among those, so none shows that they are missing.
-func (w *World) diesUnapplied() (partner *Server, ok bool) {
-	writer, partner, ok := w.proved()
+func (w *World) diesUnapplied() (standby *Server, ok bool) {
+	primary, standby, ok := w.proved()
 	last := len(w.data[0].heartbeats)
 	if !ok || !w.awaits("a heartbeat is committed", func() bool { return len(w.data[0].heartbeats) > last }) {
 		return nil, false
 	}
 	w.runTo(w.now + 50*time.Millisecond)
-	partner.stuck = w.now + 8*time.Second
+	standby.stuck = w.now + 8*time.Second
 	w.runTo(w.now + 400*time.Millisecond)
-	writer.n.halt("machine crashes")
-	return partner, true
+	primary.n.halt("machine crashes")
+	return standby, true
 }
 
 // appliesLate is a partner that takes over, and applies what it has received only after a while.
 func appliesLate(w *World) {
-	if partner, ok := w.diesUnapplied(); ok {
-		w.awaits("the partner writes", partner.serves)
+	if standby, ok := w.diesUnapplied(); ok {
+		w.awaits("the partner writes", standby.serves)
 	}
 }
 
 // forgets is a partner whose server restarts, without what it has received, once it has the group.
 func forgets(w *World) {
-	partner, ok := w.diesUnapplied()
-	if ok && w.awaits("the partner takes the group", func() bool { return w.data[0].record.Holder.Node == partner.n.name }) {
-		partner.die("crashes")
-		partner.received = nil
+	standby, ok := w.diesUnapplied()
+	if ok && w.awaits("the partner takes the group", func() bool { return w.data[0].record.Holder.Node == standby.n.name }) {
+		standby.die("crashes")
+		standby.received = nil
 		w.runTo(w.now + 6*time.Second)
 		w.repaired()
 	}
@@ -120,8 +120,8 @@ func forgets(w *World) {
 func firstOpenRefused(w *World) {
 	apply := w.ledger.apply
 	w.ledger.apply = func(r arbiter.Record, c arbiter.Command) (arbiter.Record, error) {
-		if open, is := c.(arbiter.Open); is {
-			open.Life = ""
+		if open, is := c.(arbiter.SetPrimary); is {
+			open.RunID = ""
 			w.ledger.apply, c = apply, open
 		}
 		return apply(r, c)

@@ -12,8 +12,8 @@ import (
 
 type nodeWithRows struct{ node }
 
-func (*nodeWithRows) Extra(context.Context, api.ExtraRequest) (api.ExtraAnswer, error) {
-	return api.ExtraAnswer{Extra: "a row"}, nil
+func (*nodeWithRows) Errant(context.Context, api.ErrantRequest) (api.ErrantAnswer, error) {
+	return api.ErrantAnswer{Errant: "a row"}, nil
 }
 
 func TestOnlyTheControlSocketGivesRows(t *testing.T) {
@@ -31,8 +31,8 @@ func TestOnlyTheControlSocketGivesRows(t *testing.T) {
 		}
 		server := http.Server{Handler: row.handler}
 		go server.Serve(l)
-		a, err := api.NewClient(dir).Extra(t.Context(), api.ExtraRequest{Group: "orders"})
-		if a.Extra != row.want || (err == nil) != (row.refusal == "") || err != nil && !strings.Contains(err.Error(), row.refusal) {
+		a, err := api.NewClient(dir).Errant(t.Context(), api.ErrantRequest{Group: "orders"})
+		if a.Errant != row.want || (err == nil) != (row.refusal == "") || err != nil && !strings.Contains(err.Error(), row.refusal) {
 			t.Errorf("%s: %+v, %v", name, a, err)
 		}
 		server.Close()

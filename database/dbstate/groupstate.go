@@ -8,8 +8,8 @@ import (
 	"github.com/solevip/solevip/arbiter"
 )
 
-// Standing is a group's state, as this node knows it from the ledger.
-type Standing struct {
+// GroupState is a group's state, as this node knows it from the ledger.
+type GroupState struct {
 	Self  string // this node
 	Group string // its name in the ledger, which may differ from the configured one during a rename
 	Epoch uint64 // of this node's lease; 0 without one
@@ -40,17 +40,17 @@ type Standing struct {
 // Member is one node that may hold the group.
 type Member struct {
 	Peer
-	Life  string // its server's incarnation; "" while that is down
+	RunID string // its server's incarnation; "" while that is down
 	Alive bool
 	// Report is what it last said of its server. Fresh says that the report is recent.
 	Report arbiter.Served
 	Fresh  bool
-	// Unfit says why it would not take the group, whatever its data, or is "".
-	Unfit string
+	// Ineligible says why it would not take the group, whatever its data, or is "".
+	Ineligible string
 	// Outdated says that Report may be from before an outage of the ledger, on its side or on this one.
 	// Promised says that it still asks this node for promises, so its daemon runs.
 	Outdated, Promised bool
-	// OutOfService says that an operator is the cause of Unfit.
+	// OutOfService says that an operator is the cause of Ineligible.
 	OutOfService bool
 	// Async says that the configuration keeps it from becoming the synchronous standby.
 	Async bool
@@ -64,9 +64,9 @@ type Peer struct {
 
 // Expected is what the ledger says of a server's place in its group.
 type Expected struct {
-	// Partner is set on the primary: the only replica whose acknowledgement may end a commit. It is
+	// Standby is set on the primary: the only replica whose acknowledgement may end a commit. It is
 	// zero while the ledger names none; Pair then names the next one.
-	Partner Peer
+	Standby Peer
 	// Members are the servers of all other members.
 	Members []Peer
 	// MayAcknowledge is set on the primary of three or more members: those that are not known to be

@@ -25,7 +25,7 @@ func (c *cluster) lastFence(on string) string {
 
 func TestFencedMachineGetsItsPowerBackWhenTheGroupIsUp(t *testing.T) {
 	story(t, func(t *testing.T, c *cluster) {
-		c.revive = []string{"db1"}
+		c.powerOn = []string{"db1"}
 		c.held()
 		c.kill("db1")
 		c.await("db2 switches db1 on", time.Minute)
@@ -49,7 +49,7 @@ func TestFencedMachineGetsItsPowerBackWhenTheGroupIsUp(t *testing.T) {
 
 func TestMachineThatDoesNotComeBackIsTriedUntilAnOperatorObjects(t *testing.T) {
 	story(t, func(t *testing.T, c *cluster) {
-		c.revive = []string{"db1"}
+		c.powerOn = []string{"db1"}
 		c.held()
 		c.machine["db1"].bmc.set(func(b *bmc) { b.dead = true })
 		c.kill("db1")
@@ -76,7 +76,7 @@ func TestMachineThatDoesNotComeBackIsTriedUntilAnOperatorObjects(t *testing.T) {
 
 func TestMachineThatWasOffIsLeftOff(t *testing.T) {
 	story(t, func(t *testing.T, c *cluster) {
-		c.revive = []string{"db1"}
+		c.powerOn = []string{"db1"}
 		c.held()
 		c.machine["db1"].bmc.set(func(b *bmc) { b.power = fence.PowerOff })
 		c.cutOff(c.machine["db1"])
@@ -91,7 +91,7 @@ func TestMachineThatWasOffIsLeftOff(t *testing.T) {
 
 func TestOrderedFenceLeavesTheMachineOff(t *testing.T) {
 	story(t, func(t *testing.T, c *cluster) {
-		c.revive = []string{"db1", "db2"}
+		c.powerOn = []string{"db1", "db2"}
 		c.held()
 		if _, err := c.fenceOff("db2", "db1", true); err != nil {
 			t.Fatal(err)
@@ -164,7 +164,7 @@ func TestAFencedNodeThatHasPowerAgainIsNotShownAsOff(t *testing.T) {
 	for _, by := range []string{"solevip", "an operator"} {
 		story(t, func(t *testing.T, c *cluster) {
 			if by == "solevip" {
-				c.revive = []string{"db1"}
+				c.powerOn = []string{"db1"}
 			}
 			defer c.publishingWithArbiter()()
 			c.kill("db1")
