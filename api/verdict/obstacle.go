@@ -46,9 +46,9 @@ func (n Node) againstHolding(g *Group, m Member) obstacle {
 	case n.Presence == IsAwaited:
 		return obstacle{stage: stagePresence, Cause: awaited(m.Name)}
 	case n.OutOfService != "" && m.Asynchronous: // putting it back in service would not be enough
-		return obstacle{stage: stageReplica, Cause: Cause{Problem: problem.NewNodeOnStandby(m.Name, n.OutOfService)}}
+		return obstacle{stage: stageReplica, Cause: Cause{Problem: problem.NewNodeOutOfService(m.Name, n.OutOfService)}}
 	case n.OutOfService != "":
-		return obstacle{stage: stageOperator, Cause: Cause{Problem: problem.NewNodeOnStandby(m.Name, n.OutOfService)}}
+		return obstacle{stage: stageOperator, Cause: Cause{Problem: problem.NewNodeOutOfService(m.Name, n.OutOfService)}}
 	case n.Barred && !g.VRRP:
 		return obstacle{stage: stageOperator, Cause: Cause{Problem: problem.NewNodeBarred(m.Name)}}
 	case m.OtherFile:

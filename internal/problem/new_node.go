@@ -54,8 +54,8 @@ func NewNodeBarred(node string) Problem {
 	}
 }
 
-// NewNodeOnStandby is the problem of a node that an operator took out of service.
-func NewNodeOnStandby(node, setBy string) Problem {
+// NewNodeOutOfService is the problem of a node that an operator took out of service.
+func NewNodeOutOfService(node, setBy string) Problem {
 	return Problem{
 		Code: NodeOutOfService, Node: node, What: node + " is out of service (set by " + setBy + ")",
 		Remedy: "to put the node back in service", Command: Solevip("node", "online", node),

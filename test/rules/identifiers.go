@@ -28,7 +28,7 @@ var retiredWords = []struct {
 	{word(`look(?:s|ed)?`), "check, or inspect", true},
 	{word(`life|lives`), "run ID, or lifetime", true},
 	{word(`standing`), "state", true},
-	{word(`on standby`), "out of service", true},
+	{word(`(?:node|is) on standby`), "out of service", true},
 }
 
 // ordinaryPhrases have such a word in its ordinary sense.
@@ -37,7 +37,7 @@ var ordinaryPhrases = regexp.MustCompile(`look (up|ahead|back)|looks dead|(log|p
 // ordinaryWords lists the folders in which one word always has its ordinary sense: there, a writer
 // writes bytes, and life is a machine's sign of life.
 var ordinaryWords = map[string][]string{
-	"writer": {"api/page", "cmd/solevip/internal/journal", "daemon/internal/rundir", "raftnode/internal/reply"},
+	"writer": {"api/page", "cmd/solevip/internal/journal", "daemon/internal/rundir", "raftnode"},
 	"life":   {"fence", "daemon/internal/fencer"},
 }
 

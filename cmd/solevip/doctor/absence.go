@@ -77,7 +77,7 @@ func (o Other) Judge(s api.Status) NodeState {
 	case known && !absent && n.OutOfService == "", !known && (o.Contact == NotTried || o.Contact >= PortAccepts):
 		return NodeState{Node: o.Name, Findings: slices.Concat(o.Paths, o.fence())}
 	case known && !absent:
-		return o.running(o.line(Warning, said(s, problem.NewNodeOnStandby(n.Name, n.OutOfService))))
+		return o.running(o.line(Warning, said(s, problem.NewNodeOutOfService(n.Name, n.OutOfService))))
 	case o.Contact == DaemonAnswers:
 		return o.running(o.apart(n))
 	case o.Contact == PortAccepts:
@@ -150,7 +150,7 @@ func said(s api.Status, p api.Problem) api.Problem {
 
 // resting is a node on standby that does not beat. An operator took it out, so it is no problem.
 func (o Other) resting(n api.Machine) Finding {
-	p := problem.NewNodeOnStandby(n.Name, n.OutOfService)
+	p := problem.NewNodeOutOfService(n.Name, n.OutOfService)
 	p.What, p.Remedy = p.What+", and is not responding", "when the work is done, start the machine and its daemon, then"
 	if o.Contact >= MachineAnswers {
 		p.Remedy = "when the work is done, start its daemon, then"

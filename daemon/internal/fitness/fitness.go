@@ -109,7 +109,7 @@ func linkFault(now time.Duration, routers []snapshot.Router) string {
 // OutOfService says that an operator took a node out of service, or is "".
 func OutOfService(r arbiter.Record, node string) string {
 	if why := r.Nodes[node].OutOfService; why != "" {
-		return problem.NewNodeOnStandby(node, why).What
+		return problem.NewNodeOutOfService(node, why).What
 	}
 	return ""
 }

@@ -179,7 +179,7 @@ func barred(cl *snapshot.Cluster) (out []api.Problem) {
 func outOfService(snap *snapshot.Snapshot) (out []api.Problem) {
 	for _, n := range snap.Cluster.Nodes {
 		if by := snap.Cluster.Record.Nodes[n.Name].OutOfService; by != "" {
-			p := problem.NewNodeOnStandby(n.Name, by)
+			p := problem.NewNodeOutOfService(n.Name, by)
 			if kept := keptOn(snap, n.Name); kept != "" {
 				p.What += kept
 				p.Remedy = "don't stop " + n.Name + " yet, and wait or remove that obstacle; or, " + p.Remedy

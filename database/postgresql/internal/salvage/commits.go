@@ -138,18 +138,18 @@ func (s Commits) rowsOf(ctx context.Context, at waldump.Table, writes []waldump.
 		yield(Row{label, label + ": its rows are only in the WAL files, because a query would run a function of an index or of statistics as the superuser"})
 		return nil
 	}
-	writers := map[string][]string{} // by block
+	xidsByBlock := map[string][]string{}
 	for _, w := range writes {
 		if w.Deleted == "" {
-			writers[w.Block] = append(writers[w.Block], w.XID)
+			xidsByBlock[w.Block] = append(xidsByBlock[w.Block], w.XID)
 		} else if !yield(Row{label, fmt.Sprintf("%s, deleted at ctid (%s,%s)", label, w.Block, w.Deleted)}) {
 			return nil
 		}
 	}
-	for blocks := range slices.Chunk(slices.Sorted(maps.Keys(writers)), blocksAtOnce) {
+	for blocks := range slices.Chunk(slices.Sorted(maps.Keys(xidsByBlock)), blocksAtOnce) {
 		var xids []string
 		for _, block := range blocks {
-			xids = append(xids, writers[block]...)
+			xids = append(xids, xidsByBlock[block]...)
 		}
 		// A cast to text may be the owner's function; record_out is not.
 		// No row takes less than 28 bytes of a block. A search by ctid avoids a full scan.
