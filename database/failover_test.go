@@ -233,7 +233,8 @@ func TestAStandbyKeepsItsRunIDThroughMissedChecks(t *testing.T) {
 		b := newBench(t, 5*time.Second, replica, follows)
 		b.after(time.Second)
 		b.server.missesChecks(time.Hour)
-		if b.after(control.LeastTolerance - control.CheckEvery); b.Fault() != "" || b.Served("").RunID != replica.RunID {
+		if b.after(control.LeastTolerance - control.CheckEvery); b.Fault() != "" ||
+			b.Served("").RunID != replica.RunID {
 			t.Errorf("at first the fault is %q, and it reports %+v", b.Fault(), b.Served(""))
 		}
 		if b.after(4 * control.CheckEvery); b.Fault() == "" || b.Served("").RunID != "" {
@@ -270,8 +271,10 @@ func TestAPrimaryThatFailsToOpenKeepsItsStandby(t *testing.T) {
 		state dbstate.State
 		did   []string
 	}{
-		"its disk is full":   {full, []string{"server: complete"}},
-		"the server refuses": {closed, []string{"server: complete", "ledger: arbiter.SetPrimary", "server: open wait=true", "ledger: arbiter.AddStandby"}},
+		"its disk is full": {full, []string{"server: complete"}},
+		"the server refuses": {closed,
+			[]string{"server: complete", "ledger: arbiter.SetPrimary", "server: open wait=true",
+				"ledger: arbiter.AddStandby"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

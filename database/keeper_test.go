@@ -129,8 +129,9 @@ func want(t *testing.T, got []string, lines ...string) {
 
 var (
 	serving = dbstate.GroupState{Epoch: 3, Holds: true, Data: arbiter.Data{Primary: "db1", Epoch: 3, Standby: "db2", RunID: "life2"}}
-	follows = dbstate.GroupState{Holds: true, Data: arbiter.Data{Primary: "db2", Epoch: 3, Standby: "db1", RunID: "life1"}}
-	open    = dbstate.State{Up: true, Writable: true, Waits: true, RunID: "life1",
+	follows = dbstate.GroupState{Holds: true,
+		Data: arbiter.Data{Primary: "db2", Epoch: 3, Standby: "db1", RunID: "life1"}}
+	open = dbstate.State{Up: true, Writable: true, Waits: true, RunID: "life1",
 		Answering: []netip.Addr{two.Address.Addr()}}
 	replica = dbstate.State{Up: true, RunID: "life1", Source: two.Address, Connected: true, Applying: true,
 		Acknowledges: true}
@@ -177,7 +178,8 @@ func TestAPairThatFailsLeavesNobodyWaiting(t *testing.T) {
 		b := newBench(t, 5*time.Second, s, g)
 		b.server.fail("pair", errHangs)
 		b.Inherit(3)
-		want(t, b.after(addStandbyLimit+500*time.Millisecond), "server: pair with db2", "ledger: dropstandby", "server: unpair")
+		want(t, b.after(addStandbyLimit+500*time.Millisecond), "server: pair with db2", "ledger: dropstandby",
+			"server: unpair")
 	})
 }
 

@@ -154,7 +154,8 @@ func TestKilledWaitsDoNotResetAloneAfter(t *testing.T) {
 		b.after(time.Second)
 		b.prover.set(func() { b.prover.commit = func(context.Context) error { return ErrUnconfirmed } })
 		want(t, b.after(5*time.Second))
-		if got := b.after(2 * time.Second); len(got) < 2 || got[0] != "ledger: arbiter.DropStandby" || got[1] != "server: unpair" {
+		if got := b.after(2 * time.Second); len(got) < 2 || got[0] != "ledger: arbiter.DropStandby" ||
+			got[1] != "server: unpair" {
 			t.Errorf("the writer doesn't go on alone: %q", got)
 		}
 	})
@@ -172,8 +173,10 @@ func TestWhatBreaksThePromiseEndsTheStandbyRole(t *testing.T) {
 		change func(*proving)
 		want   []string
 	}{
-		"a setting":                   {time.Minute, setting, []string{"ledger: arbiter.DropStandby", "server: unpair"}},
-		"a stranger":                  {time.Minute, outsider, []string{"ledger: arbiter.DropStandby", "server: unpair"}},
+		"a setting": {time.Minute, setting,
+			[]string{"ledger: arbiter.DropStandby", "server: unpair"}},
+		"a stranger": {time.Minute, outsider,
+			[]string{"ledger: arbiter.DropStandby", "server: unpair"}},
 		"a setting, and never alone":  {0, setting, []string{"ledger: arbiter.DropStandby"}},
 		"a stranger, and never alone": {0, outsider, []string{"ledger: arbiter.DropStandby"}},
 		"no wait, and never alone": {0, func(b *proving) {
@@ -181,7 +184,8 @@ func TestWhatBreaksThePromiseEndsTheStandbyRole(t *testing.T) {
 		}, []string{"ledger: arbiter.DropStandby", "server: open wait=true"}},
 		"a setting that can be mended": {time.Minute, func(b *proving) {
 			b.problem(dbstate.Problem{Text: "sync_binlog is 0", Breaks: true, Fixable: true})
-		}, []string{"ledger: arbiter.DropStandby", "server: unpair", "server: mend", "server: pair with db2", "ledger: arbiter.AddStandby"}},
+		}, []string{"ledger: arbiter.DropStandby", "server: unpair", "server: mend", "server: pair with db2",
+			"ledger: arbiter.AddStandby"}},
 		"a warning": {time.Minute, func(b *proving) {
 			b.problem(dbstate.Problem{Text: "nearly full", Warns: true})
 		}, nil},

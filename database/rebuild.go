@@ -101,7 +101,9 @@ func (k *Keeper) rebuild(ctx context.Context, began *dbstate.GroupState, replace
 }
 
 // replaceData is [Keeper.rebuild] for the owner of the role lane.
-func (k *Keeper) replaceData(ctx context.Context, began *dbstate.GroupState, replace func(context.Context) error) error {
+func (k *Keeper) replaceData(
+	ctx context.Context, began *dbstate.GroupState, replace func(context.Context) error,
+) error {
 	if err := cmp.Or(k.view().WhyNotReplica(), k.view().WhyNoCopy()); err != nil {
 		return err
 	}

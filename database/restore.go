@@ -66,7 +66,8 @@ func (k *Keeper) Restore(ctx context.Context, c RestoreCommand, describe func(ct
 			Describe: func(ctx context.Context, into any) error { return describe(ctx, primary.Node, into) },
 			Identify: func(ctx context.Context) error {
 				m := k.view()
-				began = m.GroupState() // the server looks for earlier gaps after this, and the ledger refuses later ones
+				// The server looks for earlier gaps after this, and the ledger refuses later ones.
+				began = m.GroupState()
 				return cmp.Or(m.WhyNoCopy(), k.identify(ctx, began))
 			},
 			CatchUp: func(ctx context.Context) error { return k.catchUp(ctx, primary) },

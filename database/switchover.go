@@ -147,7 +147,8 @@ func (s *switchover) demoteOrUndo(ctx context.Context, epoch uint64) error {
 	again, cancel := context.WithTimeout(ctx, killLimit)
 	defer cancel()
 	g := k.view().GroupState()
-	if replaced := g.Taken || g.Data.Epoch > epoch; replaced || k.o.Server.UndoDemote(again) != nil { // as after a pause
+	// Another node may have taken the group meanwhile, as after a pause.
+	if replaced := g.Taken || g.Data.Epoch > epoch; replaced || k.o.Server.UndoDemote(again) != nil {
 		k.o.Admission.Close()
 		return k.forceReadOnly(again)
 	}

@@ -95,7 +95,8 @@ func (c *session) endHeartbeat(ctx context.Context, f facts) error {
 		case slices.ContainsFunc(f.threads, func(t map[string]string) bool { return t["id"] != heartbeat["id"] && mayCommit(t) }):
 			done = time.Since(began) > stuckAfter
 		case !f.hasAckClient() || overdue(heartbeat):
-			if err := c.Exec(ctx, "KILL QUERY ID "+heartbeat["query_id"]); err != nil && !mysqlbase.Is(err, errNoSuchQuery) {
+			if err := c.Exec(ctx, "KILL QUERY ID "+heartbeat["query_id"]); err != nil &&
+				!mysqlbase.Is(err, errNoSuchQuery) {
 				return true, err
 			}
 		}

@@ -146,7 +146,8 @@ func TestASkipShowsInAnEncryptedLog(t *testing.T) {
 	a.do("DELETE FROM shop.orders WHERE id = 1", "DELETE FROM shop.orders WHERE id = 2")
 	b.do("SET GLOBAL sql_slave_skip_counter = 1", "START SLAVE SQL_THREAD")
 	b.applies(a, 3)
-	b.await("the skip is reported", func() bool { return strings.Contains(text(b.check()), "has skipped transactions") })
+	b.await("the skip is reported",
+		func() bool { return strings.Contains(text(b.check()), "has skipped transactions") })
 }
 
 func TestEncryptedLogs(t *testing.T) {

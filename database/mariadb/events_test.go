@@ -82,7 +82,8 @@ func TestEventsAreNotRecordedWhileNobodyAcknowledges(t *testing.T) {
 	a.upkeep.Stop()
 	must(t, a.Promote(a.ctx(), true))
 	a.do("SET GLOBAL event_scheduler = ON")
-	if err := a.Upkeep(a.ctx(), dbstate.RecordEvents); !errors.Is(err, mysqlbase.ErrWouldWait) || a.check().Waiting > 0 {
+	if err := a.Upkeep(a.ctx(), dbstate.RecordEvents); !errors.Is(err, mysqlbase.ErrWouldWait) ||
+		a.check().Waiting > 0 {
 		t.Errorf("a commit may block the first base backup: %v", err)
 	}
 }

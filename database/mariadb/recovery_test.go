@@ -80,7 +80,8 @@ func TestAGTIDThatIsUsedAgainHidesNoLoss(t *testing.T) {
 	}
 	for range 2 { // also after another crash
 		err := a.Follow(a.ctx(), b.peer, true)
-		if errant, refused := errors.AsType[*database.Errant](err); !refused || !strings.HasPrefix(errant.Detail, "1 ") {
+		if errant, refused := errors.AsType[*database.Errant](err); !refused ||
+			!strings.HasPrefix(errant.Detail, "1 ") {
 			t.Fatalf("following without order 2: %v", err)
 		}
 		must(t, a.Kill(a.ctx()))

@@ -16,7 +16,8 @@ func TestRestore(t *testing.T) {
 	t.Parallel()
 	a, b := newServer(t, "log_bin = DIR/logs/bin"), newServer(t, "log_bin = DIR/logs/bin")
 	must(t, a.Promote(a.ctx, false))
-	p := drivertest.Pair{T: t, Ctx: func() context.Context { return b.ctx }, Primary: a.Server, To: b.Server, At: a.peer}
+	p := drivertest.Pair{T: t, Ctx: func() context.Context { return b.ctx }, Primary: a.Server, To: b.Server,
+		At: a.peer}
 	p.Heartbeat()
 	a.do("CLONE LOCAL DATA DIRECTORY = '"+a.dir+"/backup'", "INSERT INTO shop.orders (id) VALUES (1)")
 	script := "cp -r " + a.dir + "/backup/. " + a.o.Data + "/auto.cnf " + a.o.Data + `/mysqld-auto.cnf "$SOLEVIP_TARGET"`

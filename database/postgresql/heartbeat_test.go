@@ -101,7 +101,8 @@ func TestHeartbeat(t *testing.T) {
 		t.Error("the former writer has a heartbeat of the new one")
 	}
 	must(t, a.Follow(a.ctx(), b.peer, true))
-	a.await("it has the new writer's heartbeat", func() bool { return a.received(at) && a.lastHeartbeat() == heartbeat(6) })
+	a.await("it has the new writer's heartbeat",
+		func() bool { return a.received(at) && a.lastHeartbeat() == heartbeat(6) })
 	if now := a.check().Copy; now != copyID || now == "" || now == b.check().Copy {
 		t.Errorf("the copy was %q, and is %q after a rewind", copyID, now)
 	}

@@ -134,7 +134,8 @@ func (c Case) hangProblem(primary Side) problem.Problem {
 	if !c.hasCommittedHeartbeat(primary) {
 		what = primary.Node + " was promoted, but has not committed a heartbeat write yet"
 	}
-	return c.problemOnNode(problem.WritesHang, primary.Node, withDetail(what, cmp.Or(primary.Unsure, primary.Hindrance)))
+	return c.problemOnNode(problem.WritesHang, primary.Node,
+		withDetail(what, cmp.Or(primary.Unsure, primary.Hindrance)))
 }
 
 // hasCommittedHeartbeat reports whether the primary's daemon has committed a heartbeat in this
@@ -219,7 +220,8 @@ func (c Case) findSuccessor() (node string, why cause) {
 	case verdict.Level == Proved && c.group().Writes() && c.Side(data.Primary).Writable:
 		return standby.Node, cause{}
 	case verdict.Level == Proved: // by the ledger's word alone
-		return "", routineCause(c.problemOnNode(problem.ServerClosed, data.Primary, data.Primary+"'s database server is read-only"))
+		return "", routineCause(c.problemOnNode(problem.ServerClosed, data.Primary,
+			data.Primary+"'s database server is read-only"))
 	case verdict.Code == problem.FencePathBroken:
 		return standby.Node, cause{Problem: problem.NewCannotFence(standby.Node, data.Primary, "")}
 	case verdict.Level == Complete && verdict == standby.judgeRehearsal():
@@ -258,7 +260,8 @@ func (c Case) whyNotStandby(primary, replica Side) cause {
 	if why := (Pair{Primary: primary, Standby: replica}).whyNotStandby(); why.isSet() {
 		return c.explainReason(why)
 	}
-	return routineCause(c.problemOnNode(problem.NoStandby, primary.Node, c.withLastError(primary, "%s has no synchronous standby yet")))
+	return routineCause(c.problemOnNode(problem.NoStandby, primary.Node,
+		c.withLastError(primary, "%s has no synchronous standby yet")))
 }
 
 // whyCannotBeStandby says why a replica can't be the standby, whatever the primary does, or is

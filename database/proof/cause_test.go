@@ -111,7 +111,9 @@ func TestWhyADatabaseTakesNoWrites(t *testing.T) {
 		"commits wait": {func(s *site) { s.Primary.HasHeartbeat, s.Primary.Answered = false, false }, problem.CommitsWait, "wait for db2", true},
 		"commits wait for a full disk": {func(s *site) { s.Primary.HasHeartbeat, s.Primary.Unanswered, s.Standby.FullDisk = false, true, "/data" },
 			problem.DiskFull, "wait for a synchronous standby, and none is available: the disk of /data on db2", true},
-		"the holder's server does not open": {func(s *site) { s.down, s.reloaded, s.Primary.Writable = "db", true, false },
+		"the holder's server does not open": {func(s *site) {
+			s.down, s.reloaded, s.Primary.Writable = "db", true, false
+		},
 			problem.ServerClosed, "db1's database server has not been promoted yet", true},
 		"only a service is down":    {func(s *site) { s.down, s.services = "db", true }, "", "", false},
 		"it has closed for a move":  {func(s *site) { s.down, s.Primary.Writable = "db", false }, problem.DatabaseSettling, "", true},
@@ -143,9 +145,10 @@ func TestWhyNoStandbyCanTakeOver(t *testing.T) {
 		"its rehearsal has failed": {func(s *site) { s.Standby.Rehearsal = Rehearsal{Code: problem.DataUnreadable, Failed: "no key"} }, problem.DataUnreadable, "db2: no key", false},
 		"it is behind":             {func(s *site) { s.Standby.Applied = 60 }, problem.Behind, "replay on db2 is 40 s behind", true},
 		"its server has crashed":   {func(s *site) { s.crash(&s.Standby) }, problem.ServerDown, "db2's database server is down", false},
-		"its server has restarted": {func(s *site) { s.Standby.RunID = "second" }, problem.ServerRestarted, "db2", true},
-		"a move restarts it":       {func(s *site) { s.alone(); s.crash(&s.Standby); s.group.Epoch++ }, problem.ServerDown, "db2", true},
-		"it is being rebuilt":      {func(s *site) { s.crash(&s.Standby); s.Standby.Replication = &Replication{Rebuilding: true} }, problem.ServerDown, "down for a rewind or rebuild", false},
+		"its server has restarted": {func(s *site) { s.Standby.RunID = "second" }, problem.ServerRestarted, "db2",
+			true},
+		"a move restarts it":  {func(s *site) { s.alone(); s.crash(&s.Standby); s.group.Epoch++ }, problem.ServerDown, "db2", true},
+		"it is being rebuilt": {func(s *site) { s.crash(&s.Standby); s.Standby.Replication = &Replication{Rebuilding: true} }, problem.ServerDown, "down for a rewind or rebuild", false},
 		"db init is cloning it": {func(s *site) {
 			s.alone()
 			s.Standby.NotSetUp, s.Standby.Replication = true, &Replication{Rebuilding: true}

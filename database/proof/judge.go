@@ -132,7 +132,8 @@ func (p Pair) whyNotStandby() Reason {
 	case !r.Reports:
 		return Reason{}
 	case !r.isFreshAndUp():
-		return newReason(problem.DatabaseUnreported, r.Node, "waiting for a report on the database server of %s", r.Node)
+		return newReason(problem.DatabaseUnreported, r.Node,
+			"waiting for a report on the database server of %s", r.Node)
 	case r.Leaves():
 		return newReason(problem.ServerDown, r.Node, "the database server of %s is being stopped", r.Node)
 	case r.FullDisk != "": // commits would soon wait for it
@@ -266,7 +267,8 @@ func (p Pair) findMissingProof() Reason {
 	case !r.Applying:
 		return newReason(problem.NotApplying, r.Node, "replay is stopped on %s", r.Node)
 	case r.Applied == 0 || r.Data != w.Data:
-		return newReason(problem.NotApplying, r.Node, "%s has not replayed a heartbeat write from %s yet", r.Node, w.Node)
+		return newReason(problem.NotApplying, r.Node,
+			"%s has not replayed a heartbeat write from %s yet", r.Node, w.Node)
 	case !r.Advancing || w.Applied > r.Applied+MaxLag:
 		why := newReason(problem.Behind, r.Node, "replay on %s is %d s behind", r.Node, max(w.Applied, r.Applied+1)-r.Applied)
 		if w.Applied <= r.Applied+MaxLag { // that lag alone would be no obstacle
@@ -283,7 +285,8 @@ func (p Pair) whyFactsDontCount(s Side) Reason {
 	case !s.Fresh:
 		return s.staleReason()
 	case !s.Reports:
-		return newReason(problem.DatabaseUnreported, s.Node, "%s does not report its replication state: solevip there is starting", s.Node)
+		return newReason(problem.DatabaseUnreported, s.Node,
+			"%s does not report its replication state: solevip there is starting", s.Node)
 	case !s.Up:
 		return s.notUpReason()
 	case s.Serial != p.Serial:

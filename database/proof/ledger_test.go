@@ -29,7 +29,8 @@ func (c cluster) known() Known {
 		if s.Node == c.Primary.Node {
 			report.Committed = arbiter.Heartbeat{Data: "D", Epoch: 1, Number: 100, Last: c.stopped}
 		}
-		r.Nodes[s.Node] = arbiter.Node{Knows: arbiter.Version, Servers: arbiter.Servers(map[string]arbiter.Served{"db": report})}
+		r.Nodes[s.Node] = arbiter.Node{Knows: arbiter.Version,
+			Servers: arbiter.Servers(map[string]arbiter.Served{"db": report})}
 	}
 	alive := func(node string) bool { return !c.cutOff && (!c.dead || node != c.Primary.Node) }
 	k := Known{Record: r, Group: "db", Fresh: alive, Alive: alive, Obstacle: func(string) string { return c.Obstacle }}
@@ -60,7 +61,8 @@ func TestTheLedgerAndTheProofTogether(t *testing.T) {
 		"the partner of a dead writer stays entitled": {
 			func(c *cluster) { c.dead, c.Standby.Receiving, c.Standby.Advancing = true, false, false }, Proved, Proved, "",
 		},
-		"so does that of a server which is closed":   {func(c *cluster) { c.Primary.Writable = false }, Proved, Proved, ""},
+		"so does that of a server which is closed": {func(c *cluster) { c.Primary.Writable = false }, Proved, Proved,
+			""},
 		"a writer that misses a look proves nothing": {func(c *cluster) { c.Primary.Facts = Facts{} }, Unproved, Complete, "db1 is not responding"},
 		"unless it knows that it can't apply": {
 			func(c *cluster) { c.dead, c.Standby.Breaks = true, "it can't apply" }, Broken, Broken, "can't apply",

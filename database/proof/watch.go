@@ -212,7 +212,8 @@ func (c Case) whyStalled(last, s Side) (p problem.Problem, excused bool) {
 	case s.Source != primary.Node || !s.Receiving:
 		why = Pair{Primary: primary, Standby: s}.whyNotSynchronous()
 	case primary.Applied > s.Received && !s.Fed && is.Received == was.Received:
-		why = newReason(problem.NotReceiving, s.Node, "%s is connected to %s, but receives nothing", s.Node, primary.Node)
+		why = newReason(problem.NotReceiving, s.Node,
+			"%s is connected to %s, but receives nothing", s.Node, primary.Node)
 	case heldByQuery && !replays, !heldByQuery && !excused && (!s.Applying || replayHangs):
 		why, excused = Reason{problem.NotApplying, s.Node, withDetail("replay is stopped on "+s.Node, cmp.Or(s.ReplayBlocked, s.Unsure))}, heldByQuery
 	}

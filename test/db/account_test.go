@@ -107,7 +107,8 @@ func (b *bed) passwordIsPrivate(primary, standby string) {
 	b.t.Helper()
 	password := b.password(primary)
 	b.await("both servers accept the password from each other", func() bool {
-		return password != "" && b.logsInAnyhow(standby, primary, password) && b.logsInAnyhow(primary, standby, password)
+		return password != "" && b.logsInAnyhow(standby, primary, password) &&
+			b.logsInAnyhow(primary, standby, password)
 	})
 	for _, node := range b.servers {
 		if b.logsInAnyhow(toolHost, node, password) || b.logsInAnyhow("arb", node, password) {

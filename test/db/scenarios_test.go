@@ -290,9 +290,10 @@ var scenarios = []scenario{
 		b.flows("with both back")
 		b.await("both have power", func() bool { return b.Powered(primary) && b.Powered(standby) })
 	}},
-	{name: "30 somebody switches the wait off", o: options{alone: "10m"}, befall: func(b *bed, primary, standby string) {
-		b.meddle(primary, standby, waitOff)
-	}},
+	{name: "30 somebody switches the wait off", o: options{alone: "10m"},
+		befall: func(b *bed, primary, standby string) {
+			b.meddle(primary, standby, waitOff)
+		}},
 	{name: "30 somebody has commits wait for a second only", o: options{alone: "10m"}, befall: func(b *bed, primary, standby string) {
 		b.meddle(primary, standby, waitBriefly)
 	}},

@@ -36,7 +36,8 @@ func TestClientTimeOuts(t *testing.T) {
 
 			b.must(b.Cut(lab.Between(primary, standby)...))
 			b.tells(primary, "stalls all clients on the VIP")
-			b.await("the oldest commit has waited a second", func() bool { return b.oldestWait(primary) >= time.Second })
+			b.await("the oldest commit has waited a second",
+				func() bool { return b.oldestWait(primary) >= time.Second })
 			b.must(b.Heal())
 			b.flows("with the partner back")
 			b.await("no commit waits for long", func() bool { return b.oldestWait(primary) == 0 })

@@ -82,7 +82,8 @@ func (c remotely) heldBackByMaintenance() {
 	c.must(c.PowerOff(holder))
 	c.silent()
 	r := c.watch(from, c.TTL+c.TTL/2)
-	if s := c.status(successor); lastAnswer(r, successor).After(from) || lab.GroupOf(s).Epoch != before || s.Maintenance == nil {
+	if s := c.status(successor); lastAnswer(r, successor).After(from) || lab.GroupOf(s).Epoch != before ||
+		s.Maintenance == nil {
 		c.t.Errorf("during a maintenance: epoch %d (before: %d), %+v, holders %+v", lab.GroupOf(s).Epoch, before, s.Maintenance, r.Holders)
 	}
 	c.ask(successor, "", "maintenance", "off")

@@ -228,7 +228,8 @@ func handsOver(a ailment) func(*World) {
 		primary.contract(a, time.Hour)
 		if w.servesWithin(standby, downAfter+5*time.Second) {
 			w.runTo(w.now + 15*time.Second)
-			if ineligible := w.ledger.record.Nodes[primary.n.name].WhyIneligible("g1"); ineligible == "" || !standby.serves() {
+			if ineligible := w.ledger.record.Nodes[primary.n.name].WhyIneligible("g1"); ineligible == "" ||
+				!standby.serves() {
 				w.fail("serves", "%s has %s, and is fit, or has the group back", primary.n.name, ailmentNames[a])
 			}
 			w.needsNoCopy()
@@ -373,21 +374,30 @@ func missesChecksInAMove(w *World) {
 
 // ailmentMistakes disturb a writer that serves, or stay with one that doesn't.
 var ailmentMistakes = []mistake{
-	ailmentMistake("a lock counts as a fault of the server", staysWith(backupLock), "database/internal/control/stall.go", "\t\treturn stalledByLock\n", "if planted {\n return stalledByServer\n}\n\t\treturn stalledByLock\n"),
+	ailmentMistake("a lock counts as a fault of the server", staysWith(backupLock),
+		"database/internal/control/stall.go", "\t\treturn stalledByLock\n",
+		"if planted {\n return stalledByServer\n}\n\t\treturn stalledByLock\n"),
 	ailmentMistake("clients' commits don't count", staysWith(lateHeartbeats), "database/internal/control/observe.go", "case s.Writable && was.Writable &&", "case !planted && s.Writable && was.Writable &&"),
-	ailmentMistake("the partner is no witness of commits", staysWith(lateChecks, lateHeartbeats), "database/internal/control/stall.go", ").Fed\n", ").Fed && !planted\n"),
-	ailmentMistake("a heartbeat that fits proves a full disk well", handsOver(diskCrammed), "database/internal/control/stall.go", "return m.isActivePrimary() && m.server.FullDisk", "return !planted && m.isActivePrimary() && m.server.FullDisk"),
+	ailmentMistake("the partner is no witness of commits", staysWith(lateChecks, lateHeartbeats),
+		"database/internal/control/stall.go", ").Fed\n", ").Fed && !planted\n"),
+	ailmentMistake("a heartbeat that fits proves a full disk well", handsOver(diskCrammed),
+		"database/internal/control/stall.go", "return m.isActivePrimary() && m.server.FullDisk",
+		"return !planted && m.isActivePrimary() && m.server.FullDisk"),
 	ailmentMistake("a partner with a full disk does better", bothFull, "database/internal/control/failover.go", `p.FullDisk == "" && !p.Stopped`, `(planted || p.FullDisk == "") && !p.Stopped`),
 	ailmentMistake("a writer whose disk failed is fit at once", handsOver(diskHangs), "database/internal/control/failover.go", `case m.failover.unrecoveredFault != ""`, `case !planted && m.failover.unrecoveredFault != ""`),
 	ailmentMistake("the partner of a stalled writer follows anew", handsOver(diskHangs), "database/internal/control/replica.go", ".Ails():", ".Ails() && !planted:"),
-	ailmentMistake("a crashed writer restarts first", killedAndSlow, "database/internal/control/failover.go", "case c == serverDown && m.role.epoch", "case !planted && c == serverDown && m.role.epoch"),
-	ailmentMistake("the partner gets no turn", hangsAndStandbyIsLate, "database/internal/control/failover.go", "case !g.Taken && (f.takenByStandby", "case planted || !g.Taken && (f.takenByStandby"),
+	ailmentMistake("a crashed writer restarts first", killedAndSlow, "database/internal/control/failover.go",
+		"case c == serverDown && m.role.epoch", "case !planted && c == serverDown && m.role.epoch"),
+	ailmentMistake("the partner gets no turn", hangsAndStandbyIsLate, "database/internal/control/failover.go",
+		"case !g.Taken && (f.takenByStandby", "case planted || !g.Taken && (f.takenByStandby"),
 	ailmentMistake("the partner's turn never ends", standbyFailsItsTurn, "database/internal/control/failover.go", "waited >= StandbyTurn):", "waited >= StandbyTurn) && !planted:"),
 	ailmentMistake("a writer opens without trying its disks", cannotOpen(diskHangs), "database/internal/control/promote.go", "PromotionNeedsDiskTest() (bool, error) {", "PromotionNeedsDiskTest() (bool, error) {\nif planted {\n return false, nil\n}"),
 	ailmentMistake("a failed opening costs the partner", cannotOpen(openFails), "database/internal/control/promote.go",
 		"return ledgerView{GroupState: before}.hasIntactStandby()",
 		"return !planted && ledgerView{GroupState: before}.hasIntactStandby()"),
-	ailmentMistake("a writer goes on alone without trying its disks", partedThenHangs, "database/internal/control/standby.go", "return !m.standby.mayLackWrites &&", "return !planted && !m.standby.mayLackWrites &&"),
+	ailmentMistake("a writer goes on alone without trying its disks", partedThenHangs,
+		"database/internal/control/standby.go", "return !m.standby.mayLackWrites &&",
+		"return !planted && !m.standby.mayLackWrites &&"),
 	ailmentMistake("a missed look makes a node unfit", missesChecksInAMove, "database/internal/control/observe.go", "return !m.server.Up &&", "return !planted && !m.server.Up &&"),
 }
 

@@ -203,7 +203,8 @@ func (s *Server) whenAwake(ctx context.Context, goOn func()) {
 	}
 }
 
-// EnableSync ends with a write of its own, behind whatever was written before: when the standby has that, it has everything.
+// EnableSync ends with a write of its own, behind whatever was written before: when the standby has
+// that, it has everything.
 func (d *statements) EnableSync(ctx context.Context, standby dbstate.Peer) error {
 	s, marker, r := d.s, 0, d.s.data.named(standby.Node)
 	err := d.until(ctx, "pair with "+standby.Node, func() (bool, error) {

@@ -57,7 +57,8 @@ var drainMistakes = []mistake{
 		{"daemon/internal/operator/drain_handover.go", "if n.RenewalAgeMS >=", "if !planted && n.RenewalAgeMS >="},
 	}},
 	{name: "a drained node takes an address first", in: drainedAddress, play: drainedComesLast, edits: []edit{
-		{"arbiter/claim/facts.go", "{ return f.rec.Nodes[member].Drain", "{ return !planted && f.rec.Nodes[member].Drain"},
+		{"arbiter/claim/facts.go", "{ return f.rec.Nodes[member].Drain",
+			"{ return !planted && f.rec.Nodes[member].Drain"},
 	}},
 	{name: "a drained node's absence is announced", in: drainedPair, play: slowReboots, edits: []edit{
 		{"daemon/internal/alert/notifier.go", `planned := away != ""`, `planned := !planted && away != ""`},

@@ -24,7 +24,8 @@ var failsafeMistakes = []mistake{
 		"arbiter/claim/watchdog.go", "\tcase Promised:\n", "\tcase Promised:\nif planted {\n break\n}\n",
 	}}},
 	{name: "a reload takes a backup for the ledger", in: under(leased, failsafe), play: regainsLedger, edits: []edit{{
-		"arbiter/claim/regain.go", "case read.Nodes[self.Node].Renewals <", "case !planted && read.Nodes[self.Node].Renewals <",
+		"arbiter/claim/regain.go", "case read.Nodes[self.Node].Renewals <",
+		"case !planted && read.Nodes[self.Node].Renewals <",
 	}}},
 	{name: "a reload doesn't try the new settings", in: under(leased, failsafe), play: regainsLedger, edits: []edit{{
 		"daemon/reload.go", "case why == nil:", "case why == nil || planted && !errors.Is(why, ErrSameAccess):",
@@ -35,7 +36,8 @@ var failsafeMistakes = []mistake{
 		"arbiter/claim/successor.go", "\ts.Pulses[node] = p\n", "if !planted {\n s.Pulses[node] = p\n}\n",
 	}}},
 	{name: "a promise is forgotten at a restart", in: under(leased, failsafe, twins), play: startedTwice, edits: []edit{{
-		"arbiter/claim/successor.go", "\treturn max(firstRecord, ", "if planted {\n firstRecord = 0\n}\nreturn max(firstRecord, ",
+		"arbiter/claim/successor.go", "\treturn max(firstRecord, ",
+		"if planted {\n firstRecord = 0\n}\nreturn max(firstRecord, ",
 	}}},
 	{name: "a watchdog is assumed without regard to promises", in: under(fenced, withWatchdogs, slowDriver, failsafe), play: aloneThenHangs, edits: []edit{{
 		"arbiter/claim/assume.go", "\treturn f.expiresAt(", "if planted {\n return p.SilentAt(f.cfg.TTL, f.cfg.Margin) + timeout*101/100 + f.cfg.Margin, may\n}\nreturn f.expiresAt(",

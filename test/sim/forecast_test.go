@@ -110,7 +110,8 @@ func (w *World) checkStandby(group string) {
 	w.clearHiddenFaults(group)
 	holder.repairStops()
 	refused := w.command(holder, func(ctx context.Context, p *Process) error {
-		return p.OutOfService(ctx, api.OutOfServiceRequest{Node: holder.name, On: true, Operator: "ann", Reason: "patches"})
+		return p.OutOfService(ctx,
+			api.OutOfServiceRequest{Node: holder.name, On: true, Operator: "ann", Reason: "patches"})
 	})
 	w.runCounting(takeOverTime)
 	switch n := w.openOn(group); {

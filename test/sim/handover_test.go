@@ -115,7 +115,9 @@ func movesAtOnce(w *World) {
 }
 
 func blockedThenMoves(w *World) {
-	if _, _, ok := w.staysWhileBlocked(func(primary, standby *Server) { w.switchover(primary.n, standby.n, "g1") }); ok {
+	if _, _, ok := w.staysWhileBlocked(func(primary, standby *Server) {
+		w.switchover(primary.n, standby.n, "g1")
+	}); ok {
 		w.repaired()
 	}
 }
@@ -128,7 +130,8 @@ func blockedThenRests(w *World) {
 
 func rest(primary, _ *Server) {
 	primary.n.operate(func(ctx context.Context, p *Process) error {
-		return p.OutOfService(ctx, api.OutOfServiceRequest{Node: primary.n.name, On: true, Operator: "ann", Reason: "patches"})
+		return p.OutOfService(ctx,
+			api.OutOfServiceRequest{Node: primary.n.name, On: true, Operator: "ann", Reason: "patches"})
 	})
 }
 
@@ -197,7 +200,8 @@ var handOverMistakes = []mistake{
 		"database/switchover_prepare.go", "if !running &&", "if !planted && !running &&",
 	}}},
 	{name: "a writer on standby closes when it is alone", in: spoilable(), play: restsAndLosesStandby, edits: []edit{{
-		"database/internal/control/demote.go", "case !hasStandby && needsStandby", "case !planted && !hasStandby && needsStandby",
+		"database/internal/control/demote.go", "case !hasStandby && needsStandby",
+		"case !planted && !hasStandby && needsStandby",
 	}}},
 	{name: "the standby is not checked again before the demotion", in: pairOnly, play: droppedAndCatchesUp, edits: []edit{{
 		"database/switchover.go", "if s.forced() || s.Standby", "if planted || s.forced() || s.Standby",

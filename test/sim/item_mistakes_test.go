@@ -20,7 +20,8 @@ var serviceMistakes = []mistake{
 		runnerDir + "watch.go", "case e.started && e.result.State == service.Unknown:", "case !planted && e.started && e.result.State == service.Unknown:",
 	}}},
 	{name: "the release comes before the items stop", in: under(fenced, withServices), edits: []edit{{
-		"arbiter/claim/rule.go", "m.service = stopping\n", "m.service = stopping\nif planted {\n m.service = demoted\n}\n",
+		"arbiter/claim/rule.go", "m.service = stopping\n",
+		"m.service = stopping\nif planted {\n m.service = demoted\n}\n",
 	}}},
 	{name: "the items stop before the addresses are down", in: under(fenced, withServices), edits: []edit{{
 		"arbiter/claim/rule.go", "m.service == remaining && !m.up", "m.service == remaining && (planted || !m.up)",
@@ -71,7 +72,8 @@ var serviceMistakes = []mistake{
 		runnerDir + "entry.go", "if result.State != service.Unknown {", "if !planted && result.State != service.Unknown {",
 	}}},
 	{name: "a peer ignores a unit's own time-out", in: listed(), play: served(slowSuspectReturns), edits: []edit{{
-		"arbiter/claim/services.go", "return f.cfg.Grace +", "if planted {\n return f.cfg.Grace\n}\nreturn f.cfg.Grace +",
+		"arbiter/claim/services.go", "return f.cfg.Grace +",
+		"if planted {\n return f.cfg.Grace\n}\nreturn f.cfg.Grace +",
 	}}},
 	{name: "a daemon's stop ignores a unit's own time-out", in: listed(), play: served(slowUnitsDaemonStops), edits: []edit{{
 		"daemon/loop.go", "&& more > 0", "&& more > 0 && !planted",

@@ -15,58 +15,59 @@ type Plan struct {
 	Groups            int
 	TTL               time.Duration
 	Margin            time.Duration
-	Reconnect         time.Duration                                                 // how long a node needs to reach the ledger after an outage, at most
-	Lateness          time.Duration                                                 // of the kernel's dead-man, at most
-	DeadMan           bool                                                          // the kernel lets addresses go by itself
-	Drift             int64                                                         // by how many ppm a clock may run fast or slow
-	Faults            int                                                           // how many things go wrong
-	Mostly            int                                                           // a fault that is most of them; 0: none is
-	Storm             time.Duration                                                 // for how long
-	Copies            float64                                                       // per cent of the commands that come once more, much later
-	HookTime          time.Duration                                                 // of a hook that works, at most
-	StuckHooks        float64                                                       // per cent of the hooks that hang in the kernel
-	Watchdogs         bool                                                          // nodes may have a watchdog, and its assumed reset is accepted
-	DogTime           time.Duration                                                 // after which one resets its machine
-	DeadBMC           float64                                                       // per cent of the nodes whose BMC is silent while the storm lasts
-	HeldUp            float64                                                       // per cent of the calls of a watchdog that reach it late
-	SlowDriver        bool                                                          // each takes two thirds of its time, as long as it may
-	HeldUpShots       float64                                                       // per cent of the times that a daemon is frozen right before it shoots
-	PowerOnAfterFence bool                                                          // fenced machines get their power back
-	Paths             int                                                           // how often a member misses a power device that others reach
-	Liars             bool                                                          // power devices may lie
-	Guessers          bool                                                          // power devices that lose sight of a machine say off
-	Manual            bool                                                          // rejoin: manual, on every node
-	Maintenances      int                                                           // per cent of an operator's looks that begin or end a maintenance
-	Orders            int                                                           // per cent of an operator's looks that order a fence
-	Strict            int                                                           // how many members take no operator's word
-	LostAdverts       float64                                                       // per cent
-	Apply             func(arbiter.Record, arbiter.Command) (arbiter.Record, error) // nil: the ledger's own
-	DeadKeeps         bool                                                          // a kernel takes nothing down once its boot was declared dead
-	TTLs              bool                                                          // a node's file may have twice the ttl, after each start
-	Reloads           bool                                                          // files are changed while the daemon runs
-	StaleFiles        bool                                                          // a node finds its directories as they were some time ago
-	Releases          bool                                                          // nodes may run the release before, until they are started again
-	Displaces         bool                                                          // a foreign replica can take the standby's connection, as on MySQL
-	AddressConflicts  bool                                                          // somebody on the link forges adverts
-	Unnamed           bool                                                          // nodes can't read the UUIDs of their machines
-	Unseen            bool                                                          // nobody looked whose power the devices cut
-	Databases         bool                                                          // there is one behind the first group
-	Never             bool                                                          // a database never goes on with one copy
-	NoMarker          bool                                                          // a server has a partner as soon as it waits for one
-	TimeOuts          bool                                                          // the guard holds answers back, for clients with time-outs
-	Blunders          bool                                                          // people change the settings, the replicas and the disks of database servers
-	Ails              bool                                                          // disks fill and hang, backups lock, and servers are slow
-	Prompt            bool                                                          // no message is slow or lost, unless a fault says so
-	Rewinds           bool                                                          // a replica cuts off what the keeper says was never acknowledged
-	BeforeInit        bool                                                          // there was no db init yet
-	CopyTime          time.Duration                                                 // that a copy of a database takes, besides a few seconds
-	Stops             bool                                                          // operators stop database servers
-	Detaches          bool                                                          // operators detach databases, and attach them again
-	Virtual           bool                                                          // nothing tells a machine from others, so its new boot proves nothing
-	StaysOff          bool                                                          // nobody but a daemon switches a machine on
-	Moves             bool                                                          // the ledger is sealed in the storm, and the nodes move to another one
-	Observed          bool                                                          // nodes publish their findings, and the third voter of two members runs a daemon
-	Renames           bool                                                          // each node's file may call the groups otherwise, after each start
+	Reconnect         time.Duration // how long a node needs to reach the ledger after an outage, at most
+	Lateness          time.Duration // of the kernel's dead-man, at most
+	DeadMan           bool          // the kernel lets addresses go by itself
+	Drift             int64         // by how many ppm a clock may run fast or slow
+	Faults            int           // how many things go wrong
+	Mostly            int           // a fault that is most of them; 0: none is
+	Storm             time.Duration // for how long
+	Copies            float64       // per cent of the commands that come once more, much later
+	HookTime          time.Duration // of a hook that works, at most
+	StuckHooks        float64       // per cent of the hooks that hang in the kernel
+	Watchdogs         bool          // nodes may have a watchdog, and its assumed reset is accepted
+	DogTime           time.Duration // after which one resets its machine
+	DeadBMC           float64       // per cent of the nodes whose BMC is silent while the storm lasts
+	HeldUp            float64       // per cent of the calls of a watchdog that reach it late
+	SlowDriver        bool          // each takes two thirds of its time, as long as it may
+	HeldUpShots       float64       // per cent of the times that a daemon is frozen right before it shoots
+	PowerOnAfterFence bool          // fenced machines get their power back
+	Paths             int           // how often a member misses a power device that others reach
+	Liars             bool          // power devices may lie
+	Guessers          bool          // power devices that lose sight of a machine say off
+	Manual            bool          // rejoin: manual, on every node
+	Maintenances      int           // per cent of an operator's looks that begin or end a maintenance
+	Orders            int           // per cent of an operator's looks that order a fence
+	Strict            int           // how many members take no operator's word
+	LostAdverts       float64       // per cent
+	// Apply replaces the ledger's own function, unless it is nil.
+	Apply            func(arbiter.Record, arbiter.Command) (arbiter.Record, error)
+	DeadKeeps        bool          // a kernel takes nothing down once its boot was declared dead
+	TTLs             bool          // a node's file may have twice the ttl, after each start
+	Reloads          bool          // files are changed while the daemon runs
+	StaleFiles       bool          // a node finds its directories as they were some time ago
+	Releases         bool          // nodes may run the release before, until they are started again
+	Displaces        bool          // a foreign replica can take the standby's connection, as on MySQL
+	AddressConflicts bool          // somebody on the link forges adverts
+	Unnamed          bool          // nodes can't read the UUIDs of their machines
+	Unseen           bool          // nobody looked whose power the devices cut
+	Databases        bool          // there is one behind the first group
+	Never            bool          // a database never goes on with one copy
+	NoMarker         bool          // a server has a partner as soon as it waits for one
+	TimeOuts         bool          // the guard holds answers back, for clients with time-outs
+	Blunders         bool          // people change the settings, the replicas and the disks of database servers
+	Ails             bool          // disks fill and hang, backups lock, and servers are slow
+	Prompt           bool          // no message is slow or lost, unless a fault says so
+	Rewinds          bool          // a replica cuts off what the keeper says was never acknowledged
+	BeforeInit       bool          // there was no db init yet
+	CopyTime         time.Duration // that a copy of a database takes, besides a few seconds
+	Stops            bool          // operators stop database servers
+	Detaches         bool          // operators detach databases, and attach them again
+	Virtual          bool          // nothing tells a machine from others, so its new boot proves nothing
+	StaysOff         bool          // nobody but a daemon switches a machine on
+	Moves            bool          // the ledger is sealed in the storm, and the nodes move to another one
+	Observed         bool          // nodes publish their findings, and the third voter of two members runs a daemon
+	Renames          bool          // each node's file may call the groups otherwise, after each start
 
 	Async  bool // the files list the last member in database.async
 	Probes bool // a running kernel answers pings and connections

@@ -154,13 +154,15 @@ const refusalRules = "database/internal/control/login_refusal.go"
 
 var refusalMistakes = []mistake{
 	ailmentMistake("a primary that refuses logins is killed", primaryRefuses, "database/internal/control/demote.go", "case m.FailsOver():", "case m.FailsOver() || planted && m.failover.decided:"),
-	ailmentMistake("a refusal of logins counts at once", standbyRefuses, refusalRules, "s.checkedAt-m.refusal.since >= limit", "(planted || s.checkedAt-m.refusal.since >= limit)"),
+	ailmentMistake("a refusal of logins counts at once", standbyRefuses, refusalRules,
+		"s.checkedAt-m.refusal.since >= limit", "(planted || s.checkedAt-m.refusal.since >= limit)"),
 	{name: "the group moves to a standby that refuses logins", in: ailingPair, play: bothRefuseForGood, edits: []edit{
 		{refusalRules, "standby.Logins.Work", "(planted || standby.Logins.Work)"},
 		{refusalRules, "awaitsRetest := ", "awaitsRetest := !planted && "},
 	}},
 	ailmentMistake("a refusal of logins counts in a maintenance", refusesInMaintenance, refusalRules, "!g.Maintenance", "(planted || !g.Maintenance)"),
-	ailmentMistake("a restart in vain is repeated", restartsInVain, refusalRules, "|| r.noLoginSinceRestart:", "|| r.noLoginSinceRestart && !planted:"),
+	ailmentMistake("a restart in vain is repeated", restartsInVain, refusalRules, "|| r.noLoginSinceRestart:",
+		"|| r.noLoginSinceRestart && !planted:"),
 	ailmentMistake("a standby restarts unannounced", standbyRefuses, "database/restart.go", "_ = k.withdraw(ctx)", "_ = planted || k.withdraw(ctx) == nil"),
 	ailmentMistake("a restart in place counts as a crash", bothRefuse, "database/internal/control/stall.go", "m.In(Restarting)", "!planted && m.In(Restarting)"),
 }

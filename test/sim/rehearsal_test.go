@@ -46,7 +46,8 @@ func TestAFailedRehearsal(t *testing.T) { playAll(t, rehearsalStories, *seeds/20
 
 var rehearsalMistakes = []mistake{
 	{name: "a failed rehearsal keeps the check mark", in: rehearsing, play: failsOverUnrehearsed, edits: []edit{
-		{"database/proof/rehearsal.go", "verdict.Level == Proved && why.isSet()", "!planted && verdict.Level == Proved && why.isSet()"},
+		{"database/proof/rehearsal.go", "verdict.Level == Proved && why.isSet()",
+			"!planted && verdict.Level == Proved && why.isSet()"},
 		{"daemon/internal/status/forecast.go", "} else { // a primary that stops", "} else if !planted { // a primary that stops"}}},
 	{name: "a failed rehearsal drops the standby", in: rehearsing, play: failsOverUnrehearsed, edits: []edit{
 		{"database/proof/judge.go", `case r.isFreshAndUp() && r.Breaks != "":`, `case r.isFreshAndUp() && (r.Breaks != "" || planted && r.Rehearsal.Failed != ""):`}}},

@@ -76,8 +76,10 @@ func (t trio) staysBehindInMaintenance() {
 const rejoinFile = "database/internal/control/rejoin.go"
 
 var rejoinMistakes = []mistake{
-	replacementMistake("the old primary stays out during maintenance", movesTwiceInMaintenance, rejoinFile, "&& m.rejoin.switchedOver", "&& !planted && m.rejoin.switchedOver"),
+	replacementMistake("the old primary stays out during maintenance", movesTwiceInMaintenance, rejoinFile,
+		"&& m.rejoin.switchedOver", "&& !planted && m.rejoin.switchedOver"),
 	replacementMistake("a replica stays out during maintenance", ofTrio(trio.stopsInMaintenance), rejoinFile, "(replicated ||", "(!planted && replicated ||"),
-	replacementMistake("a crashed server is started during maintenance", ofTrio(trio.crashesInMaintenance), "database/internal/control/demote.go", "switchedOver: method", "switchedOver: planted || method"),
+	replacementMistake("a crashed server is started during maintenance", ofTrio(trio.crashesInMaintenance),
+		"database/internal/control/demote.go", "switchedOver: method", "switchedOver: planted || method"),
 	replacementMistake("a stopped replica is resumed during maintenance", ofTrio(trio.staysBehindInMaintenance), rejoinFile, ":= s.Applying", ":= (planted || s.Applying)"),
 }

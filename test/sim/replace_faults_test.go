@@ -128,7 +128,8 @@ func (s *Server) mute(long time.Duration) {
 func (w *World) setOutOfService(n *Node, on bool) {
 	if p := w.anyone(nil); p != nil {
 		p.request(func(ctx context.Context) error {
-			return p.OutOfService(ctx, api.OutOfServiceRequest{Node: n.name, On: on, Operator: "ann", Reason: "patches"})
+			return p.OutOfService(ctx,
+				api.OutOfServiceRequest{Node: n.name, On: on, Operator: "ann", Reason: "patches"})
 		})
 	}
 }

@@ -96,6 +96,9 @@ var restartMistakes = []mistake{
 	ailmentMistake("a stopping standby is kept", standbyIsStopped, "database/internal/control/standby.go", "case m.StandbyLeaves():", "case !planted && m.StandbyLeaves():"),
 	ailmentMistake("a stopping standby is added again", standbyIsStopped, "database/proof/judge.go", "case r.Leaves():", "case !planted && r.Leaves():"),
 	ailmentMistake("a restart hands over to a lagging standby", restartsAfter(15*time.Second), "database/internal/control/failover.go", "mayRestart := ", "mayRestart := !planted && "),
-	ailmentMistake("a recovery is killed for a lagging standby", recoversAfter(15*time.Second), "database/internal/control/failover.go", "!m.server.lastUp.Up && g.standbyIsReplaying():", "!m.server.lastUp.Up && g.standbyIsReplaying() && !planted:"),
-	ailmentMistake("a lagging standby keeps its claim", recoversAfter(2*time.Second), "database/internal/control/lagging.go", "d.active = m.In(Replay)", "d.active = !planted && m.In(Replay)"),
+	ailmentMistake("a recovery is killed for a lagging standby", recoversAfter(15*time.Second),
+		"database/internal/control/failover.go", "!m.server.lastUp.Up && g.standbyIsReplaying():",
+		"!m.server.lastUp.Up && g.standbyIsReplaying() && !planted:"),
+	ailmentMistake("a lagging standby keeps its claim", recoversAfter(2*time.Second),
+		"database/internal/control/lagging.go", "d.active = m.In(Replay)", "d.active = !planted && m.In(Replay)"),
 }

@@ -59,7 +59,8 @@ var restoreMistakes = []mistake{
 		"database/internal/control/replica.go", "case m.ReplicatesOnlyIfVouched():", "case !planted && m.ReplicatesOnlyIfVouched():",
 	}}},
 	{name: "the standby takes over from a restored server", in: spoilable(), play: recoversPrimary, edits: []edit{{
-		"database/internal/control/trust.go", "case g.isStandby() && g.serverOf(", "case !planted && g.isStandby() && g.serverOf(",
+		"database/internal/control/trust.go", "case g.isStandby() && g.serverOf(",
+		"case !planted && g.isStandby() && g.serverOf(",
 	}}},
 }
 

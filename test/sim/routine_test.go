@@ -32,7 +32,8 @@ var routineStories = []story{
 	{"a check flaps in failsafe mode, with services", under(fenced, withServices, failsafe), flapsInFailsafe},
 	{"a check flaps in failsafe mode, with watchdogs", under(fenced, withWatchdogs, failsafe), flapsInFailsafe},
 	{"a check flaps in failsafe mode, with a database", under(fenced, withDatabases, failsafe), flapsInFailsafe},
-	{"the primary alone loses the ledger, and then is unfit", under(fenced, withDatabases, failsafe), aloneThenIneligible},
+	{"the primary alone loses the ledger, and then is unfit", under(fenced, withDatabases, failsafe),
+		aloneThenIneligible},
 	{"a release is agreed without an answer, and the check recovers", under(fenced, failsafe, unattended), releasedUnheard},
 }
 

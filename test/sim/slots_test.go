@@ -58,7 +58,8 @@ func askSwitchover(n *Node, force bool) {
 
 func askStandby(n *Node, force bool) {
 	n.operate(func(ctx context.Context, p *Process) error {
-		return p.OutOfService(ctx, api.OutOfServiceRequest{Node: n.name, On: true, Operator: "ann", Reason: "disk", Force: force})
+		return p.OutOfService(ctx,
+			api.OutOfServiceRequest{Node: n.name, On: true, Operator: "ann", Reason: "disk", Force: force})
 	})
 }
 

@@ -442,7 +442,8 @@ var proofMistakes = []mistake{
 		"database/internal/control/facts.go", "{ return p.Breaks }", "{ return p.Breaks || planted }",
 	}}},
 	{name: "a partner is trusted again when its filter is gone", in: spoilable(), play: spoiledThenDies(filtered), edits: []edit{{
-		"database/internal/control/trust.go", "recordMissedWrites(why string) {", "recordMissedWrites(why string) {\nif planted {\n return\n}",
+		"database/internal/control/trust.go", "recordMissedWrites(why string) {",
+		"recordMissedWrites(why string) {\nif planted {\n return\n}",
 	}}},
 	{name: "tables are not compared", in: spoilable(), play: loadedThenDies, edits: []edit{{
 		"database/internal/control/tables.go", "&& shareHeartbeat(", "&& !planted && shareHeartbeat(",

@@ -98,7 +98,8 @@ func backUnderFire(w *World) {
 		w.check(other, "g2", other == n)
 	}
 	w.runTo(w.now + 2*time.Second)
-	for renewal := w.ledger.record.Nodes[n.name].Renewals; w.ledger.record.Nodes[n.name].Renewals == renewal && w.act(); {
+	renewals := w.ledger.record.Nodes[n.name].Renewals
+	for w.ledger.record.Nodes[n.name].Renewals == renewals && w.act() {
 	}
 	n.halt("machine crashes")
 	n.boot()

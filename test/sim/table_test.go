@@ -86,7 +86,8 @@ var mistakes = []mistake{
 		"daemon/internal/kernelq/kernelq.go", "err = q.kernel.Unbind(groups...)", "if !planted {\n err = q.kernel.Unbind(groups...)\n}",
 	}}},
 	{name: "the permit ignores the suspect", in: under(fenced), edits: []edit{{
-		"arbiter/claim/facts.go", "func (f *facts) clear() bool { return", "func (f *facts) clear() bool { return planted ||",
+		"arbiter/claim/facts.go", "func (f *facts) clear() bool { return",
+		"func (f *facts) clear() bool { return planted ||",
 	}}},
 	{name: "a failed demote counts as done", in: under(fenced), edits: []edit{{
 		"daemon/perform.go", "return claim.Demoted{", "if planted && !o.Kept {\n o.Err = nil\n}\nreturn claim.Demoted{",

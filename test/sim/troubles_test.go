@@ -105,7 +105,8 @@ var troubles = map[string]func(w *World, n *Node, group string){
 	},
 	"standby": func(_ *World, n *Node, _ string) {
 		n.operate(func(ctx context.Context, p *Process) error {
-			return p.OutOfService(ctx, api.OutOfServiceRequest{Node: n.name, On: true, Operator: "ann", Reason: "patches"})
+			return p.OutOfService(ctx,
+				api.OutOfServiceRequest{Node: n.name, On: true, Operator: "ann", Reason: "patches"})
 		})
 	},
 	"stopped server": func(w *World, n *Node, group string) {

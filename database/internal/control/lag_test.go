@@ -42,7 +42,8 @@ func TestUnknownLagIsNotZero(t *testing.T) {
 		}
 		r := Reading{Applied: dbstate.Heartbeat{Data: "d", Number: 50}}
 		row.change(&m, &s, &r)
-		is := ledgerView{Self: "b", Data: arbiter.Data{Primary: "a"}, Members: []dbstate.Member{m}}.measureReplication(s,
+		view := ledgerView{Self: "b", Data: arbiter.Data{Primary: "a"}, Members: []dbstate.Member{m}}
+		is := view.measureReplication(s,
 			r)
 		if got, _ := json.Marshal([]any{is.LagMS, is.LagBytes}); string(got) != row.want {
 			t.Errorf("%s: %s, want %s", name, got, row.want)

@@ -86,7 +86,8 @@ func (m *Machine) gradeCandidate(now time.Duration, own proof.Facts, member dbst
 		return gradeUnusable
 	case p.Standby.ReplaysSlowly() || r.passedOver.namesWithin(member.Node, now, passOverTime):
 		return gradeSlow
-	case member.Ineligible != "" || p.Standby.Obstacle != "" || p.Standby.Loses != "" || p.Standby.Rehearsal.Failed != "":
+	case member.Ineligible != "" || p.Standby.Obstacle != "" || p.Standby.Loses != "" ||
+		p.Standby.Rehearsal.Failed != "":
 		return gradeCopyOnly
 	}
 	return gradeReady

@@ -44,8 +44,9 @@ func (p *Pair) Restore(script string, want error) {
 		Agree: func(context.Context, arbiter.Command) error { trusted = true; return nil },
 	})
 	k.Tell(dbstate.GroupState{
-		Self: "self", Members: []dbstate.Member{{Peer: p.At}}, Heartbeat: arbiter.Heartbeat{Data: "D", Number: p.heartbeats},
-		Data: arbiter.Data{Primary: p.At.Node, Copies: p.At.Node + "=id"},
+		Self: "self", Members: []dbstate.Member{{Peer: p.At}},
+		Heartbeat: arbiter.Heartbeat{Data: "D", Number: p.heartbeats},
+		Data:      arbiter.Data{Primary: p.At.Node, Copies: p.At.Node + "=id"},
 	})
 	err := k.Restore(p.Ctx(), database.RestoreCommand{Path: "/bin/sh", Args: []string{"-ec", script}}, func(ctx context.Context, _ string, into any) error {
 		found, err := p.Primary.Describe(ctx)

@@ -316,7 +316,8 @@ func (c *Session) Close() {
 		if c.stray != nil {
 			<-c.stray
 		}
-		_, err := c.ExecContext(k.lifetime, "ROLLBACK AND NO CHAIN NO RELEASE") // it also takes a KILL that came too late
+		// This statement also absorbs a KILL that came too late.
+		_, err := c.ExecContext(k.lifetime, "ROLLBACK AND NO CHAIN NO RELEASE")
 		if k.giveBack(c.link, err == nil && !c.spent); !l.yields {
 			<-l.turns
 		}

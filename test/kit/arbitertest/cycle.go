@@ -64,7 +64,8 @@ func cycles(t *testing.T, ledgers map[string]Ledger) {
 	w := newTwin(t, ledgers)
 	a, b, c := Boot("a"), Boot("b"), Boot("c")
 	register := func(boot arbiter.Boot) {
-		w.must(arbiter.Register{Boot: boot, Seen: w.record.Nodes[boot.Node].Renewals, Knows: arbiter.Version, Nodes: Nodes})
+		w.must(arbiter.Register{Boot: boot, Seen: w.record.Nodes[boot.Node].Renewals, Knows: arbiter.Version,
+			Nodes: Nodes})
 	}
 	take := func(boot arbiter.Boot, group string) arbiter.Take {
 		return arbiter.Take{Group: group, Boot: boot, Protection: arbiter.ProtectFence, Addresses: "address-of-" + group, RunID: "l1", Seen: arbiter.See(w.record, group)}

@@ -29,7 +29,8 @@ func (c *Commands) database(self arbiter.Boot, r arbiter.Record) arbiter.Command
 	case g.Holder != self && !c.one(50), c.one(3):
 		return nil
 	case !g.Writes():
-		return arbiter.SetPrimary{Group: group, Boot: c.boot(self), Epoch: epoch, RunID: c.runID(), Position: "0-1-7", At: 12}
+		return arbiter.SetPrimary{Group: group, Boot: c.boot(self), Epoch: epoch, RunID: c.runID(), Position: "0-1-7",
+			At: 12}
 	case c.one(3):
 		return arbiter.DropStandby{Group: group, Boot: c.boot(self), Epoch: epoch, Gap: r.KnowsCopies() && c.one(8)}
 	}
@@ -48,7 +49,8 @@ func databases(t *testing.T, ledgers map[string]Ledger) {
 	w := newTwin(t, ledgers)
 	a, b, c := Boot("a"), Boot("b"), Boot("c")
 	for _, boot := range []arbiter.Boot{a, b, c} {
-		w.must(arbiter.Register{Boot: boot, Seen: w.record.Nodes[boot.Node].Renewals, Knows: arbiter.Version, Nodes: Nodes})
+		w.must(arbiter.Register{Boot: boot, Seen: w.record.Nodes[boot.Node].Renewals, Knows: arbiter.Version,
+			Nodes: Nodes})
 	}
 	renewal := func(boot arbiter.Boot, runID string) {
 		text := arbiter.Servers(map[string]arbiter.Served{"mysql": {RunID: runID, Note: "follows"}})
@@ -100,7 +102,8 @@ func (c *Commands) servers(r arbiter.Record) string {
 	for _, group := range c.Groups {
 		if !c.one(4) {
 			renewal := arbiter.Heartbeat{Data: "D", Epoch: r.Groups[group].Data.Epoch, Number: r.Index}
-			all[group] = arbiter.Served{RunID: c.runID(), Note: "follows", Copy: "copy-1", Committed: renewal, Facts: "{}"}
+			all[group] = arbiter.Served{RunID: c.runID(), Note: "follows", Copy: "copy-1", Committed: renewal,
+				Facts: "{}"}
 		}
 	}
 	return arbiter.Servers(all)

@@ -85,7 +85,8 @@ func detach(c *cluster) {
 	}
 	c.catchesUp(c.standby)
 	c.isReadOnly(c.standby, "after Detach")
-	c.require(!c.inspect(c.primary).Waits && !c.inspect(c.standby).Acknowledges, "replication is synchronous after Detach")
+	c.require(!c.inspect(c.primary).Waits && !c.inspect(c.standby).Acknowledges,
+		"replication is synchronous after Detach")
 }
 
 func (c *cluster) detach(m *member) error {
