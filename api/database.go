@@ -152,7 +152,7 @@ type DatabaseServer struct {
 	LagMS    int64             `json:"lag_ms"`  // behind the writer; negative when unknown
 	Doing    string            `json:"doing,omitempty"`
 	Failed   string            `json:"failed,omitempty"`
-	Errant   string            `json:"extra,omitempty"` // what it has and the primary lacks; [Client.Errant] has the rows
+	Errant   string            `json:"extra,omitempty"` // its errant transactions; see [Client.Errant]
 	Problems []DatabaseProblem `json:"problems,omitempty"`
 	// AnswersHeld says that clients of the group's addresses get no answers, because commits wait
 	// for a silent partner.

@@ -148,9 +148,10 @@ type Served struct {
 
 // ServedNode is a node of such a cluster.
 type ServedNode struct {
-	Name         string   `json:"name"`
-	Boot         string   `json:"boot"`
-	RenewalAgeMS int64    `json:"beat_age_ms"` // since this node saw its beat change; -1 when it didn't since it started
+	Name string `json:"name"`
+	Boot string `json:"boot"`
+	// RenewalAgeMS is how long ago this node saw it renew; -1 if not since this node started.
+	RenewalAgeMS int64    `json:"beat_age_ms"`
 	Fenced       bool     `json:"fenced"`
 	Holds        []string `json:"holds"` // groups
 }

@@ -119,7 +119,9 @@ func TestABatchLooksAtFewOfTheGroupsWithoutAddresses(t *testing.T) {
 			name, address := fmt.Sprint(upTo(30)), fmt.Sprint("10.0.0.", upTo(30))
 			c := []Command{
 				Take{Group: name, Boot: a, Protection: ProtectLease, Addresses: address, Seen: See(r, name)},
-				Assign{Group: name, Boot: a, Epoch: r.Groups[name].Epoch, Seen: r.Nodes["a"].Renewals, Addresses: address},
+				Assign{
+					Group: name, Boot: a, Epoch: r.Groups[name].Epoch, Seen: r.Nodes["a"].Renewals, Addresses: address,
+				},
 				Release{Group: name, Boot: a, Epoch: r.Groups[name].Epoch},
 			}[upTo(2)]
 			if names := batch.concerned(c); names == nil || len(names) > 8 && len(names) > 8+len(batch.index.byIP[address]) {

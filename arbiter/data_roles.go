@@ -30,9 +30,10 @@ func (c SetPrimary) Quoting(r Record) SetPrimary {
 	return c
 }
 
-// AddStandby says that the standby has every write that was acknowledged, and that none is from now on which it doesn't
-// have: the primary's server waits for it already. That ends when the primary goes on alone, so a pair that was under way
-// for long must not come after that: it is stale when anything changed since Seen.
+// AddStandby records that the standby has every acknowledged write, and will have all later ones,
+// because the primary's server already waits for it. That wait ends when the primary drops its
+// standby, and a delayed AddStandby must not be applied after that. So it is stale if anything has
+// changed since Seen.
 type AddStandby struct {
 	Group   string `json:"group"`
 	Boot    Boot   `json:"boot"`
@@ -42,8 +43,9 @@ type AddStandby struct {
 	Seen    uint64 `json:"seen"` // [Data.Serial] when the server began to wait
 }
 
-// DropStandby says that the primary goes on without a standby. Its server waits until this is agreed. It and the standby's
-// [Take] exclude each other.
+// DropStandby records that the primary goes on without a standby. The primary's server keeps
+// waiting for the standby until this is agreed. Of this command and the standby's [Take], the
+// ledger accepts only one.
 type DropStandby struct {
 	Group string `json:"group"`
 	Boot  Boot   `json:"boot"`

@@ -112,7 +112,8 @@ func TestARenewalThatQuotesAnOldOneRenewsNoReport(t *testing.T) {
 		stale bool
 	}{{1, false}, {1, true}, {3, false}} {
 		var err error
-		r, err = Apply(r, Renew{Boot: boot, Seen: renewal.seen, Servers: Servers(map[string]Served{"db": {RunID: "a1"}})})
+		servers := Servers(map[string]Served{"db": {RunID: "a1"}})
+		r, err = Apply(r, Renew{Boot: boot, Seen: renewal.seen, Servers: servers})
 		if n := r.Nodes["db1"]; err != nil || n.ServersStale != renewal.stale {
 			t.Errorf("after a beat that quotes %d: %+v, %v", renewal.seen, n, err)
 		}

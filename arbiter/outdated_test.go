@@ -9,7 +9,8 @@ import (
 func TestAnOutdatedLedgerGetsNoCommandThatGivesARight(t *testing.T) {
 	for version := range OldestVersion {
 		for _, c := range []Command{
-			Take{}, Intent{}, Clear{}, Order{}, Cycle{}, Witness{}, Move{}, Assign{}, SetPrimary{}, AddStandby{}, DropStandby{},
+			Take{}, Intent{}, Clear{}, Order{}, Cycle{}, Witness{}, Move{}, Assign{},
+			SetPrimary{}, AddStandby{}, DropStandby{},
 			AcceptLoss{}, Trust{}, Detach{}, Seal{}, OutOfService{}, Publish{}, Owe{},
 		} {
 			if _, err := (Record{Version: version}).Restrict(c); !errors.Is(err, ErrNotProposed) {
@@ -29,7 +30,8 @@ func TestAnOutdatedLedgerGetsOnlyFieldsOfItsVersion(t *testing.T) {
 	first := register
 	first.First = true
 	renewal := Renew{
-		Boot: a, Seen: 2, Down: "g", Ineligible: "u", Ranks: "r", Servers: "s", Probes: "p", Successors: "h", Machine: "m",
+		Boot: a, Seen: 2, Down: "g", Ineligible: "u", Ranks: "r", Servers: "s", Probes: "p",
+		Successors: "h", Machine: "m",
 		UUID: "u", Platform: Virtual,
 	}
 	release := Release{Group: "g", Boot: a, Epoch: 3, Dirty: true, Why: "w", Unclean: "u", MovedTo: "b", Fault: true}

@@ -53,8 +53,9 @@ func TestARestoredLedgerFreesNothingThatMayBeHeld(t *testing.T) {
 func TestARestoredLedgerWaitsForMachinesThatRun(t *testing.T) {
 	a, b := Boot{Node: "a", Kernel: "k1", Incarnation: "i"}, Boot{Node: "b", Kernel: "k2", Incarnation: "i"}
 	backup := Record{
-		Version: 1, Nodes: map[string]Node{"a": {Boot: a, Renewals: 7, Knows: 1}, "b": {Boot: b, Renewals: 9, Knows: 1}},
-		Groups: map[string]Group{"one": {Epoch: 3, Holder: a}, "two": {Epoch: 4, Holder: b}},
+		Version: 1,
+		Nodes:   map[string]Node{"a": {Boot: a, Renewals: 7, Knows: 1}, "b": {Boot: b, Renewals: 9, Knows: 1}},
+		Groups:  map[string]Group{"one": {Epoch: 3, Holder: a}, "two": {Epoch: 4, Holder: b}},
 	}
 	r := Restored(backup, "new").Await("a", "arb")
 	waits := func(group string) bool { return r.Awaits(r.Groups[group]) }

@@ -58,8 +58,10 @@ func TestTimingFollowsFromTheTTL(t *testing.T) {
 		"3s":    {TTL: 3000 * ms, Margin: 100 * ms, RenewInterval: 750 * ms, Heartbeat: 500 * ms, Takeover: 3130 * ms},
 		"1.5s":  {TTL: 1500 * ms, Margin: 75 * ms, RenewInterval: 375 * ms, Heartbeat: 200 * ms, Takeover: 1590 * ms},
 		"600ms": {TTL: 600 * ms, Margin: 60 * ms, RenewInterval: 150 * ms, Heartbeat: 50 * ms, Takeover: 666 * ms},
-		"10s":   {TTL: 10000 * ms, Margin: 217 * ms, RenewInterval: 2500 * ms, Heartbeat: 1200 * ms, Takeover: 10317 * ms},
-		"60s":   {TTL: 60000 * ms, Margin: 1050 * ms, RenewInterval: 15000 * ms, Heartbeat: 2000 * ms, Takeover: 61650 * ms},
+		"10s": {TTL: 10000 * ms, Margin: 217 * ms, RenewInterval: 2500 * ms, Heartbeat: 1200 * ms,
+			Takeover: 10317 * ms},
+		"60s": {TTL: 60000 * ms, Margin: 1050 * ms, RenewInterval: 15000 * ms, Heartbeat: 2000 * ms,
+			Takeover: 61650 * ms},
 	} {
 		c := parse(t, strings.Replace(exampleWithHooks, "ttl: 3s", "ttl: "+ttl, 1))
 		if diff := cmp.Diff(want, c.Timing); diff != "" {

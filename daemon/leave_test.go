@@ -163,7 +163,8 @@ func TestADaemonDoesNotLeaveWithoutALease(t *testing.T) {
 		c.held()
 		c.machine["db1"].running.replica.set(silent)
 		time.Sleep(renewal)
-		if err := c.leave("db1", renewal, "db"); err == nil || !strings.Contains(err.Error(), "the lease of db has only") {
+		if err := c.leave("db1", renewal, "db"); err == nil ||
+			!strings.Contains(err.Error(), "the lease of db has only") {
 			t.Errorf("%v", err)
 		}
 		c.machine["db1"].running.replica.set(reachable)

@@ -131,7 +131,8 @@ func TestAMoveWhoseStopCannotBeProvedNeedsForce(t *testing.T) {
 			_, err = c.switchover(on, "db1")
 			c.want("a switchover to the holder", err, nil)
 		}
-		c.want("the backup's standby", errors.Join(outOfService("db1", "db2", true), outOfService("db1", "db2", false)), nil)
+		c.want("the backup's standby",
+			errors.Join(outOfService("db1", "db2", true), outOfService("db1", "db2", false)), nil)
 		time.Sleep(time.Minute)
 		c.want("stops", c.tape.count("db1 stops"), 0)
 

@@ -215,7 +215,8 @@ func (s *stepper) step(now time.Duration, g *group, events ...claim.Event) {
 		r.logUnheard(cl, s.log)
 	}
 	if !s.stopping && !g.leftover { // a stopping daemon notifies only of its stop
-		s.notifier.Stepped(cl, g.o.Name, &g.last, g.ineligible, func() []snapshot.Router { return g.routerSnapshots(now) })
+		s.notifier.Stepped(cl, g.o.Name, &g.last, g.ineligible,
+			func() []snapshot.Router { return g.routerSnapshots(now) })
 	}
 	s.notifier.Changed(g.o.Name, ended)
 }

@@ -83,7 +83,9 @@ func SwitchOn(ctx context.Context, p *Plan, s Shot, guard func() error, log *slo
 		}
 		details = append(details, detail)
 	}
-	out := PowerOnResult{Method: p.levels[0].method(), Steps: r.steps, Commanded: r.commanded, Err: errors.Join(failed...)}
+	out := PowerOnResult{
+		Method: p.levels[0].method(), Steps: r.steps, Commanded: r.commanded, Err: errors.Join(failed...),
+	}
 	if out.Err != nil {
 		out.Detail = oneLine(failed)
 		r.log.Error("could not power the node on", "error", out.Detail)

@@ -43,8 +43,10 @@ func Health(s api.Status, node string) Fault {
 		if g.Reads != "" || !slices.Contains(g.Members, node) { // the readers' VIPs follow their database
 			continue
 		}
-		if d := g.Database; d != nil && server(d, node).State == api.DatabaseUnknown && whyIneligible(s, g, node) != "" {
-			return Fault{What: g.Name + ": " + whyIneligible(s, g, node)} // no report will come, as with a broken program
+		if d := g.Database; d != nil && server(d, node).State == api.DatabaseUnknown &&
+			whyIneligible(s, g, node) != "" {
+			// No report will come, as with a broken program.
+			return Fault{What: g.Name + ": " + whyIneligible(s, g, node)}
 		}
 		if f := cmp.Or(ofServer(g, node), ofMember(s, g, node)); f.What != "" {
 			return Fault{g.Name + ": " + f.What, f.Passing}

@@ -65,7 +65,9 @@ func (c *cluster) forecast() {
 			if !slices.Contains(g.Members, n.Name) {
 				continue
 			}
-			all.Nodes[n.Name] = verdict.Node{Failsafe: n.Failsafe, Barred: n.Barred, OutOfService: n.OutOfService, Ineligible: n.Ineligible}
+			all.Nodes[n.Name] = verdict.Node{
+				Failsafe: n.Failsafe, Barred: n.Barred, OutOfService: n.OutOfService, Ineligible: n.Ineligible,
+			}
 			m := verdict.Member{Name: n.Name, Synchronous: g.Database != nil && g.Database.Standby == n.Name}
 			if n.Name == "db2" {
 				m.HandoverData.What = c.lacks
@@ -99,10 +101,11 @@ func TestPlan(t *testing.T) {
 		spoil func(C)
 		want  string
 	}{
-		"all is well":           {func(C) {}, "db -> db2"},
-		"a backup leaves":       {func(c C) { c.change.Node = "db2" }, ""},
-		"the peer is dead":      {func(c C) { c.db2.Silent = true }, "db -> db2 is not responding (down)"},
-		"it never ran":          {func(c C) { c.db2.RenewalAgeMS = -1 }, "db -> db2 has never renewed its lease (down)"},
+		"all is well":      {func(C) {}, "db -> db2"},
+		"a backup leaves":  {func(c C) { c.change.Node = "db2" }, ""},
+		"the peer is dead": {func(c C) { c.db2.Silent = true }, "db -> db2 is not responding (down)"},
+		"it never ran": {func(c C) { c.db2.RenewalAgeMS = -1 },
+			"db -> db2 has never renewed its lease (down)"},
 		"it was fenced":         {func(c C) { c.db2.Fenced = true }, "db -> db2 was fenced, or confirmed dead (down)"},
 		"it is out of service":  {func(c C) { c.db2.OutOfService = "ann" }, "db -> db2 is out of service (set by ann) (down)"},
 		"it is unhealthy":       {func(c C) { c.db2.Ineligible = sick }, "db -> db2 can't hold the group: check disk: full (down)"},

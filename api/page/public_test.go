@@ -40,7 +40,8 @@ func TestWithoutTextHidesWhatProgramsPrinted(t *testing.T) {
 		t.Fatal(err)
 	}
 	if seen := got.Groups[0]; seen.Name != g.Name || seen.Holder != g.Holder || seen.Verdict.State != api.StateDown ||
-		got.Problems[0].Code != failed.Code || got.Problems[0].Node != "db1" || got.Nodes[0].Ineligible["orders"] == "" {
+		got.Problems[0].Code != failed.Code || got.Problems[0].Node != "db1" ||
+		got.Nodes[0].Ineligible["orders"] == "" {
 		t.Errorf("a monitoring script can't use this status: %+v", got)
 	}
 	if seen := got.Fences[0].Causes.First(); seen.Code != cause.Code || seen.Device != cause.Device {

@@ -31,7 +31,8 @@ func lastResort(g api.Group, earlier []api.Problem) api.Problem {
 	}
 	return api.Problem{ // without a Command, because it gives up writes
 		Code: problem.DatabasePrimaryGone, Group: g.Name, Node: d.Primary,
-		What:   fmt.Sprintf("only %s is known to have all committed writes, and its database server is down", d.Primary),
+		What: fmt.Sprintf("only %s is known to have all committed writes, and its database server is down",
+			d.Primary),
 		Remedy: "repair that server; as a last resort, if it can't be started: " + problem.AcceptLoss(g.Name),
 	}
 }

@@ -48,7 +48,8 @@ func (n Node) againstHolding(g *Group, m Member) obstacle {
 	case n.OutOfService != "" && m.Asynchronous: // putting it back in service would not be enough
 		return obstacle{stage: stageReplica, Cause: Cause{Problem: problem.NewNodeOutOfService(m.Name, n.OutOfService)}}
 	case n.OutOfService != "":
-		return obstacle{stage: stageOperator, Cause: Cause{Problem: problem.NewNodeOutOfService(m.Name, n.OutOfService)}}
+		why := problem.NewNodeOutOfService(m.Name, n.OutOfService)
+		return obstacle{stage: stageOperator, Cause: Cause{Problem: why}}
 	case n.Barred && !g.VRRP:
 		return obstacle{stage: stageOperator, Cause: Cause{Problem: problem.NewNodeBarred(m.Name)}}
 	case m.OtherFile:
@@ -66,7 +67,8 @@ func (n Node) againstHolding(g *Group, m Member) obstacle {
 	case n.Managers[g.Name] != "" && !m.FitOnceAlone:
 		return obstacle{stage: stageFitness, Cause: notPromoted(g.Name, m.Name, n.Managers[g.Name])}
 	case ineligible != "" && !m.FitOnceAlone:
-		return obstacle{stage: stageFitness, ineligible: ineligible, Cause: Cause{Problem: ineligibleFor(g.Name, ineligible, m.Name)}}
+		why := ineligibleFor(g.Name, ineligible, m.Name)
+		return obstacle{stage: stageFitness, ineligible: ineligible, Cause: Cause{Problem: why}}
 	case !m.Failure.IsZero():
 		return failed(g, m)
 	}

@@ -113,7 +113,8 @@ var verdicts = []struct {
 	{[]change{leased, noPath, maintenance}, "", ready},
 	{[]change{noPath, func(w *world) { w.Watched = true }}, "", ready},
 	{[]change{third, noPath}, "", "✓ orders is up on db1; db3 can take over"},
-	{[]change{ineligible("db2", "db1 serves the readers"), func(w *world) { w.Members[1].FitOnceAlone = true }}, "", ready},
+	{[]change{ineligible("db2", "db1 serves the readers"), func(w *world) { w.Members[1].FitOnceAlone = true }},
+		"", ready},
 
 	{[]change{is("db2", IsSilent)}, problem.NodeSilent, noFailover + "db2 is not responding"},
 	{[]change{node("db2", func(n *Node) { n.Presence, n.FencedFor = IsFenced, "its demote hook failed" })}, problem.NodeFenced, noFailover + "db2 was fenced or confirmed dead, and has not rejoined (its demote hook failed)"},

@@ -55,7 +55,9 @@ func (e Promised) extend(now, deadline, ttl, margin time.Duration) time.Duration
 }
 
 // NewFailsafe is for a node whose groups these successors may take. Without any it never asks.
-func NewFailsafe(self arbiter.Boot, successors arbiter.Successors, ttl, margin time.Duration, shared *Shared) *Failsafe {
+func NewFailsafe(
+	self arbiter.Boot, successors arbiter.Successors, ttl, margin time.Duration, shared *Shared,
+) *Failsafe {
 	f := &Failsafe{self: self, ttl: ttl, margin: margin, shared: shared, names: successors}
 	for _, name := range successors.Names() {
 		f.successors = append(f.successors, successor{name: name})
@@ -130,7 +132,9 @@ func (f *Failsafe) Requests(now time.Duration, holds bool, up int) (out []AskSuc
 		return nil
 	}
 	self := f.rec.Nodes[f.self.Node]
-	request := PromiseRequest{Boot: f.self, Era: f.rec.Era(), Renewals: f.shared.Pulses[f.self.Node].Node.Renewals, Up: up}
+	request := PromiseRequest{
+		Boot: f.self, Era: f.rec.Era(), Renewals: f.shared.Pulses[f.self.Node].Node.Renewals, Up: up,
+	}
 	for i, h := range f.successors {
 		if at, due := f.dueAt(h); !due || now < at {
 			continue
@@ -172,7 +176,8 @@ func (f *Failsafe) Answered(now time.Duration, a AskSuccessor, answer Promise, e
 
 // promisedByAll is the newest instant after which every heir has promised.
 func (f *Failsafe) promisedByAll() time.Duration {
-	return slices.MinFunc(f.successors, func(a, b successor) int { return cmp.Compare(a.promised, b.promised) }).promised
+	byPromise := func(a, b successor) int { return cmp.Compare(a.promised, b.promised) }
+	return slices.MinFunc(f.successors, byPromise).promised
 }
 
 // FailsafeView is what a [Failsafe] shows of itself.

@@ -80,7 +80,7 @@ func (p *fenceAttempt) next(now time.Duration, known *facts, owns, free bool) (A
 			Group: known.cfg.Group, Boot: known.cfg.Self, Epoch: group.Epoch, Suspect: suspect, Restore: known.cutsRunningNewBoot(now, suspect),
 			Rival: arbiter.Rival{Boot: other.By, Renewals: known.rec.Nodes[other.By.Node].Renewals},
 		}}, because(problem.ReasonFencing, "preparing to fence "+suspect.Node)
-	case now-known.renewedAt > 2*RenewInterval(known.cfg.TTL): // the intent was the first thing to be agreed after a pause
+	case now-known.renewedAt > 2*RenewInterval(known.cfg.TTL): // the intent was the first thing agreed after a pause
 		return nil, awaitingLedger
 	}
 	p.running, p.target, p.ifOff = true, suspect, now < known.reconnectedBy()

@@ -28,7 +28,8 @@ func (s *Shared) notePromise(now time.Duration, req PromiseRequest) {
 // lags would have it after a proposal that was sent a lease later.
 func (s *Shared) lostRenewal(req PromiseRequest, ttl time.Duration) bool {
 	q := s.quoted[req.Boot.Node]
-	return q.renewals == req.Renewals && s.Pulses[req.Boot.Node].Node.Renewals < req.Renewals && s.Outage.sent > q.first+ttl
+	return q.renewals == req.Renewals && s.Pulses[req.Boot.Node].Node.Renewals < req.Renewals &&
+		s.Outage.sent > q.first+ttl
 }
 
 // forgottenUntil is when this node's promises have run out to all holders whose beat the record

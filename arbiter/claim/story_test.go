@@ -243,7 +243,8 @@ func (s *story) other(node, verb string, more []string) error {
 		return s.happens(arbiter.Register{Boot: s.boot(node), Seen: seen, Knows: s.ledger.Version, Machine: node})
 	case "returns": // with a new boot, perhaps on another machine
 		s.boots[node]++
-		return s.happens(arbiter.Register{Boot: s.boot(node), Seen: s.ledger.Nodes[node].Renewals, Knows: arbiter.Version})
+		seen := s.ledger.Nodes[node].Renewals
+		return s.happens(arbiter.Register{Boot: s.boot(node), Seen: seen, Knows: arbiter.Version})
 	case "forgets": // its state directory is lost: another incarnation on the same kernel
 		self.Incarnation = "lost"
 		return s.happens(arbiter.Register{Boot: self, Seen: s.ledger.Nodes[node].Renewals, Knows: s.ledger.Version})

@@ -52,7 +52,9 @@ func TestASealMeetsEveryChange(t *testing.T) {
 	for _, other := range []arbiter.Command{
 		arbiter.OutOfService{Node: "b", Target: "a", On: true, Operator: "ops"},
 		arbiter.Order{Boot: arbitertest.Boot("b"), Target: arbitertest.Boot("a"), Force: true, Operator: "ops", Reason: "smoke"},
-		arbiter.AddStandby{Group: "mysql", Boot: arbitertest.Boot("a"), Epoch: 1, Standby: "b", RunID: "life-1", Seen: 2},
+		arbiter.AddStandby{
+			Group: "mysql", Boot: arbitertest.Boot("a"), Epoch: 1, Standby: "b", RunID: "life-1", Seen: 2,
+		},
 		arbiter.Take{Group: "nfs", Boot: arbitertest.Boot("b"), Protection: arbiter.ProtectFence, Addresses: "address-of-nfs"},
 	} {
 		for _, order := range [][2]arbiter.Command{{seal, other}, {other, seal}} {

@@ -61,7 +61,8 @@ func TestARenewalIsSentWithoutTheGroups(t *testing.T) {
 	if got, want := text(c), `{"index":8,"beats":{"a":1}}`; got != want {
 		t.Errorf("sent %s, want %s", got, want)
 	}
-	if n := testing.AllocsPerRun(10, func() { OnlyRenewalsBetween(from, to) }); n > 0 || !OnlyRenewalsBetween(from, to) {
+	n := testing.AllocsPerRun(10, func() { OnlyRenewalsBetween(from, to) })
+	if n > 0 || !OnlyRenewalsBetween(from, to) {
 		t.Errorf("a beat is not recognised, or with %v allocations", n)
 	}
 	for _, got := range ask(t, []Reply{{Record: json.RawMessage(text(from))}, {Change: c}, {Same: true}})[1:] {

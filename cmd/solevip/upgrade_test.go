@@ -19,7 +19,8 @@ var ahead = []struct{ file, was, is string }{
 	{"arbiter/version.go", fmt.Sprint("const Version = ", arbiter.Version), fmt.Sprint("const Version = ", arbiter.Version+1)},
 	{"arbiter/command.go", "type Renew struct {", "type Renew struct {\nWord string `json:\"word,omitempty\"`"},
 	{"arbiter/record.go", "type Node struct {", "type Node struct {\nWord string `json:\"word,omitempty\"`"},
-	{"arbiter/apply.go", "\tn.Renewals++\n\treturn r.withNode(c.Boot.Node, n), nil", "\tn.Renewals++\nif r.Version >= Version { n.Word = c.Word }\nreturn r.withNode(c.Boot.Node, n), nil"},
+	{"arbiter/apply.go", "\tn.Renewals++\n\treturn r.withNode(c.Boot.Node, n), nil",
+		"\tn.Renewals++\nif r.Version >= Version { n.Word = c.Word }\nreturn r.withNode(c.Boot.Node, n), nil"},
 	{"arbiter/claim/session.go", "arbiter.Renew{Boot: s.self", "arbiter.Renew{Word: s.word(), Boot: s.self"},
 	{"arbiter/claim/session.go", "// Tell says", "func (s *Session) word() string {\nif s.rec.Version >= arbiter.Version { return \"hello\" }\nreturn \"\"\n}\n\n// Tell says"},
 }

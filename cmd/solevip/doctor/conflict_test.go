@@ -12,7 +12,8 @@ func TestContested(t *testing.T) {
 		return api.AddressConflict{Address: address, Interface: "eth0", MAC: "02:00:00:00:00:99"}
 	}
 	s := api.Status{Node: "db1", Version: "1", Groups: []api.Group{
-		{Name: "web", Protection: "vrrp", Up: true, Contested: []api.AddressConflict{old("10.0.0.100"), old("10.0.0.101")}},
+		{Name: "web", Protection: "vrrp", Up: true,
+			Contested: []api.AddressConflict{old("10.0.0.100"), old("10.0.0.101")}},
 		{Name: "mail", Protection: "vrrp", Contested: []api.AddressConflict{{Address: "10.0.0.102", Interface: "eth0", MAC: "02:00:00:00:00:98"}}},
 	}}
 	s.Warnings = []string{ // in the words of 0.2.0

@@ -128,7 +128,8 @@ func databaseDangers(cl *snapshot.Cluster, g *snapshot.Group, r database.Report,
 	name := g.LedgerName
 	in := cl.Record.Groups[name]
 	standby, _ := cl.Record.Nodes[in.Data.Standby].Server(name)
-	if !in.Writes() || !cl.Record.Current(in.Holder) || cl.Record.MayWrite(name, in.Data.Standby, standby.RunID) != nil {
+	if !in.Writes() || !cl.Record.Current(in.Holder) ||
+		cl.Record.MayWrite(name, in.Data.Standby, standby.RunID) != nil {
 		out[danger{g.Name, unprovedKind, ""}] = ""
 	}
 	kind := databaseKind

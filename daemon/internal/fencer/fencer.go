@@ -178,7 +178,9 @@ func (f *Fencer) RestorePower(a claim.RestorePower, permitted Permission, done D
 		} else {
 			r = fence.Restore(ctx, plan, req, fence.DeviceSet(a.Cut.Devices), a.Force, guard, f.deviceLog)
 		}
-		return claim.PowerOnResult{Suspect: a.Target, On: r.On, Commanded: r.Commanded, Method: r.Method, Detail: r.Detail}
+		return claim.PowerOnResult{
+			Suspect: a.Target, On: r.On, Commanded: r.Commanded, Method: r.Method, Detail: r.Detail,
+		}
 	})
 }
 

@@ -179,7 +179,9 @@ func Obstacle(cl *snapshot.Cluster, g *snapshot.Group, node string) string {
 		return problem.NewLedgerSealed().What
 	}
 	n := cl.Record.Nodes[node]
-	facts := verdict.Node{OutOfService: n.OutOfService, Barred: n.Barred, Ineligible: map[string]string{g.Name: n.WhyIneligible(g.Name)}}
+	facts := verdict.Node{
+		OutOfService: n.OutOfService, Barred: n.Barred, Ineligible: map[string]string{g.Name: n.WhyIneligible(g.Name)},
+	}
 	return facts.IneligibleFor(node, g.Name).What
 }
 

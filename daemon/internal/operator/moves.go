@@ -477,7 +477,9 @@ func (q *Moves) OutOfService(ctx context.Context, req api.OutOfServiceRequest) e
 	if !q.Client.HasRecord() {
 		return errUnread
 	}
-	command := arbiter.OutOfService{Node: q.Self, Target: req.Node, On: req.On, Operator: req.Operator, Reason: req.Reason}
+	command := arbiter.OutOfService{
+		Node: q.Self, Target: req.Node, On: req.On, Operator: req.Operator, Reason: req.Reason,
+	}
 	var served []status.ServedGroup
 	snap, err := q.Loop.Snapshot(ctx)
 	waits := err == nil && req.On // without a snapshot, nothing is waited for

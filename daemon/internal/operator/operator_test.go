@@ -188,7 +188,8 @@ func TestNoLossIsAcceptedWhileAPromiseToThePrimaryRuns(t *testing.T) {
 	cl.Pulses["db2"] = p
 	end := p.ExpiresAt(cl.TTL, cl.Margin)
 	for _, cl.Now = range []time.Duration{end - 1, end} {
-		if _, err := planAcceptLoss(cl, g, api.AcceptLossRequest{Group: "db", To: "db1"}); (err == nil) != (cl.Now == end) {
+		_, err := planAcceptLoss(cl, g, api.AcceptLossRequest{Group: "db", To: "db1"})
+		if (err == nil) != (cl.Now == end) {
 			t.Errorf("%v before its end: %v", end-cl.Now, err)
 		}
 	}

@@ -168,7 +168,8 @@ func (e *entry) tryStart(ctx context.Context, permitted func() error) error {
 			return nil
 		}
 		// A check without an answer doesn't refute a successful start, until the start's time is up.
-		if err != nil || state != service.Unknown || e.o.Clock()+inspectAgain >= until || !sleep.For(ctx, inspectAgain) {
+		if err != nil || state != service.Unknown || e.o.Clock()+inspectAgain >= until ||
+			!sleep.For(ctx, inspectAgain) {
 			break
 		}
 	}

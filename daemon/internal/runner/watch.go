@@ -78,7 +78,8 @@ func (r *Runner) observe(ctx context.Context, e *entry) {
 		return
 	}
 	// A start by hand that the unit's gate refuses is over in a moment, and so are most failed looks.
-	if s := e.inspect(ctx, service.Stopped); (s == service.Changing || s == service.Unknown) && sleep.For(ctx, inspectAgain) {
+	if s := e.inspect(ctx, service.Stopped); (s == service.Changing || s == service.Unknown) &&
+		sleep.For(ctx, inspectAgain) {
 		e.inspect(ctx, service.Stopped)
 	}
 	e.stopFailed = e.stopFailed && (e.started || e.present())

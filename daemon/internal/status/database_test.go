@@ -21,7 +21,9 @@ import (
 func paired(standby proof.Facts) (*snapshot.Snapshot, *snapshot.Group) {
 	snap := snapshottest.New(arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db1"), Data: arbiter.Data{Primary: "db1", Epoch: 1, Standby: "db2", RunID: "life"}})
 	cl := snap.Cluster
-	primary := proof.Facts{Up: true, Writable: true, Data: "D", Applied: 100, Waits: true, Answered: true, HasHeartbeat: true}
+	primary := proof.Facts{
+		Up: true, Writable: true, Data: "D", Applied: 100, Waits: true, Answered: true, HasHeartbeat: true,
+	}
 	for name, facts := range map[string]proof.Facts{"db1": primary, "db2": standby} {
 		n := cl.Record.Nodes[name]
 		n.Servers = arbiter.Servers(map[string]arbiter.Served{"db": {RunID: "life", Note: "a note", Facts: facts.String()}})

@@ -39,7 +39,8 @@ func RenewsByPromises(cl *snapshot.Cluster, node string) bool {
 func mayRenewUnseen(cl *snapshot.Cluster, node string) bool {
 	successors := cl.Record.Nodes[node].Successors
 	accountedFor := func(name string) bool { return cl.Presence(name) != verdict.IsSilent }
-	return cl.Health.Quorum && successors != "" && !accountedFor(node) && !slices.ContainsFunc(successors.Names(), accountedFor)
+	return cl.Health.Quorum && successors != "" && !accountedFor(node) &&
+		!slices.ContainsFunc(successors.Names(), accountedFor)
 }
 
 // holdsByPromises is [RenewsByPromises] for a node that has groups up. An heir learns only their

@@ -23,7 +23,8 @@ func ownProblems(snap *snapshot.Snapshot, local *snapshot.Local, d Details) []ap
 		present(local.Ended, maintenanceProblem(snap), DrainStuck(cl)),
 		groupProblems(snap, obstacles, databaseProblems, failoverWarnings, conflictProblems, silentStrays, failbackSuspended),
 		certificateProblems(cl.Self, local.Certificates),
-		lockedNodes(snap), unidentified(cl), barred(cl), leftOff(cl), outOfService(snap), unrecorded(cl), unreleased(snap),
+		lockedNodes(snap), unidentified(cl), barred(cl), leftOff(cl), outOfService(snap),
+		unrecorded(cl), unreleased(snap),
 		d.OtherFiles, failureProblems(snap, cl.Self), localProblems(snap, local),
 	)
 	own := make([]api.Problem, len(all)) // never null in JSON

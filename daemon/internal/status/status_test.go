@@ -62,7 +62,9 @@ func TestAGroupIsHeldWhileItsHolderRenews(t *testing.T) {
 	if held(cl, db, "", true) || held(cl, db, "db1", true) {
 		t.Error("nobody has it, or this node, which has not brought it up")
 	}
-	cl.Record.Nodes["db2"] = arbiter.Node{Boot: arbiter.Boot{Node: "db2", Kernel: "next", Incarnation: "i"}, Renewals: 2}
+	cl.Record.Nodes["db2"] = arbiter.Node{
+		Boot: arbiter.Boot{Node: "db2", Kernel: "next", Incarnation: "i"}, Renewals: 2,
+	}
 	if held(cl, db, "db2", true) {
 		t.Error("its holder has booted since")
 	}

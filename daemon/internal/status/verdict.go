@@ -55,7 +55,9 @@ func newJudge(snap *snapshot.Snapshot, quorum bool) *judge {
 // is fresher.
 func (j *judge) addNode(n snapshot.Node) {
 	in := j.cl.Record.Nodes[n.Name]
-	out := verdict.Node{Presence: j.cl.Presence(n.Name), Barred: in.Barred, OutOfService: in.OutOfService, Watchdog: n.Watchdog}
+	out := verdict.Node{
+		Presence: j.cl.Presence(n.Name), Barred: in.Barred, OutOfService: in.OutOfService, Watchdog: n.Watchdog,
+	}
 	out.Failsafe = holdsByPromises(j.snap, n.Name)
 	f := findingsOf(j.snap, n.Name)
 	if f != nil {

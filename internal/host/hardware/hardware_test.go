@@ -69,7 +69,8 @@ func TestTheUUIDIsWhatDevicesMaySay(t *testing.T) {
 }
 
 func TestMachinesAreToldApart(t *testing.T) {
-	a, again, b := Inspect(files(uuid, own)), Inspect(files(uuid, own, serial, "new")), Inspect(files(uuid, "5"+own[1:]))
+	a, again := Inspect(files(uuid, own)), Inspect(files(uuid, own, serial, "new"))
+	b := Inspect(files(uuid, "5"+own[1:]))
 	if a != again || a == b {
 		t.Errorf("one machine is %v and then %v; another one is %v", a, again, b)
 	}

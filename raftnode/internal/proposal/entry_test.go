@@ -19,7 +19,8 @@ var (
 const (
 	renewalJSON  = `{"kind":"beat","body":{"boot":{"node":"db1","kernel":"k","incarnation":"i"},"seen":7}}`
 	compactEntry = `[{"command":` + renewalJSON + `},{"space":"shop","command":` + renewalJSON + `}]`
-	entryInLines = "[\n" + `{"space":"","command":` + renewalJSON + "},\n" + `{"space":"shop","command":` + renewalJSON + `}]`
+	entryInLines = "[\n" + `{"space":"","command":` + renewalJSON + "},\n" +
+		`{"space":"shop","command":` + renewalJSON + `}]`
 )
 
 func TestTheEntryFormatIsStable(t *testing.T) {

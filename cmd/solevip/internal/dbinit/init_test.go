@@ -149,13 +149,14 @@ func TestInit(t *testing.T) {
 		node          node
 		did, err, out string
 	}{
-		"it waits for a server that restarts":       {node{up: 20 * time.Second}, "drop-in", "", "waiting for the server of orders"},
-		"a server that stays down ends it":          {node{up: never}, "", "the database server is not responding", ""},
-		"it waits for the ledger's version":         {node{version: 20 * time.Second}, "drop-in", "", "waiting for the ledger"},
-		"an old ledger ends it before any step":     {node{version: never}, "", "still waiting for: [arb]", ""},
-		"it ends only when the group is held":       {node{held: time.Minute}, "drop-in", "", "3. still running after 55s: the group isn't up on the primary"},
-		"it says why the group isn't held":          {node{held: never}, "drop-in", "db2 can't be fenced", ""},
-		"without a record the server is as ever":    {node{acceptLoss: refuses}, "drop-in, undo drop-in", "refused", ""},
+		"it waits for a server that restarts":   {node{up: 20 * time.Second}, "drop-in", "", "waiting for the server of orders"},
+		"a server that stays down ends it":      {node{up: never}, "", "the database server is not responding", ""},
+		"it waits for the ledger's version":     {node{version: 20 * time.Second}, "drop-in", "", "waiting for the ledger"},
+		"an old ledger ends it before any step": {node{version: never}, "", "still waiting for: [arb]", ""},
+		"it ends only when the group is held":   {node{held: time.Minute}, "drop-in", "", "3. still running after 55s: the group isn't up on the primary"},
+		"it says why the group isn't held":      {node{held: never}, "drop-in", "db2 can't be fenced", ""},
+		"without a record the server is as ever": {node{acceptLoss: refuses},
+			"drop-in, undo drop-in", "refused", ""},
 		"a record in doubt keeps the drop-in":       {node{acceptLoss: refuses, isolated: time.Second}, "drop-in", "may already have recorded", ""},
 		"a server that was stopped ends it":         {node{up: never, stopNoted: true}, "", "start it with systemctl", ""},
 		"an old note and a missed look are no stop": {node{stopNoted: true, missesCheck: true}, "drop-in", "", ""},

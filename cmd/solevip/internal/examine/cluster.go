@@ -116,7 +116,8 @@ func (e *clusterExam) judgePaths(t *trials) (peers, ports, adverts []doctor.Find
 		peers = append(peers, doctor.Of(doctor.Problem, "peers", problem.Of(t.setupErr, problem.FileMistake)))
 	}
 	for _, p := range t.peers {
-		p.Runs, p.Unproved = p.node && doctor.IsRenewing(e.status, p.Name), e.conf.Ledger.Etcd != nil && !e.status.Quorum
+		p.Runs = p.node && doctor.IsRenewing(e.status, p.Name)
+		p.Unproved = e.conf.Ledger.Etcd != nil && !e.status.Quorum
 		f := p.Judge()
 		if !p.node {
 			f.Node = ""

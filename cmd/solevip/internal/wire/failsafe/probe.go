@@ -31,7 +31,9 @@ const (
 
 // Try probes a node's successor once, without a daemon. The failure is zero if the successor answers; for the
 // obstacle see [promise.Client.Check]. An error means that the node's certificate can't be used.
-func Try(ctx context.Context, conf config.Config, node, successor string) (failure api.Problem, obstacle string, _ error) {
+func Try(
+	ctx context.Context, conf config.Config, node, successor string,
+) (failure api.Problem, obstacle string, _ error) {
 	o, err := options(conf, node, certs.NewStore(startup.Offline(conf, node, app.Paths{})))
 	if err != nil {
 		return api.Problem{}, "", err

@@ -61,7 +61,8 @@ func (t *Timeouts) Lookup(ctx context.Context) func(service.Agent) (service.Timi
 
 func (t *Timeouts) ask(ctx context.Context, key string, a service.Agent) error {
 	d, err := within(ctx, &t.budget, func(ctx context.Context) (agent.Description, error) { return agent.Describe(ctx, a) })
-	if timing := (service.Timing{Start: d.Start, Stop: d.Stop, Inspect: d.Monitor}); err == nil && timing != t.known[key] {
+	timing := service.Timing{Start: d.Start, Stop: d.Stop, Inspect: d.Monitor}
+	if err == nil && timing != t.known[key] {
 		t.known[key], t.changed = timing, true
 	}
 	return err
