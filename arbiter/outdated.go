@@ -13,8 +13,8 @@ const (
 	OldestRelease = "0.5.0"
 )
 
-// Outdated reports whether the version in force is below [OldestVersion]. So is that of a new
-// built-in ledger, until each of its nodes has registered.
+// Outdated reports whether the version in force is below [OldestVersion]. So is that of an empty
+// ledger, until its first registration: see [Register].
 //
 // A daemon of an older release may share such a ledger. So a node takes no group and fences no
 // node there. It still renews, and releases what the ledger says it has. Otherwise the older daemon

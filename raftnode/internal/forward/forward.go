@@ -84,10 +84,28 @@ func (f *Forwarder) Propose(ctx context.Context, cmd arbiter.Command) (arbiter.R
 	if err := seen.Proposable(f.cfg.Self, cmd); err != nil {
 		return arbiter.Record{}, err
 	}
-	if r, register := cmd.(arbiter.Register); register {
-		r.First = false // the nodes formed this ledger together, so all of them register
-		cmd = r
+	if r, register := cmd.(arbiter.Register); register && r.First {
+		return f.registerFirst(ctx, r)
 	}
+	return f.agree(ctx, cmd, !seen.Outdated())
+}
+
+// registerFirst registers in an empty ledger, in two steps. The first begins the ledger at
+// [arbiter.OldestVersion], so that a quorum serves groups even if a node never registers. A newer
+// version would shut out a voter of the previous release. The second reports what this node knows.
+func (f *Forwarder) registerFirst(ctx context.Context, r arbiter.Register) (arbiter.Record, error) {
+	begin := r
+	begin.Knows = min(r.Knows, arbiter.OldestVersion)
+	begun, err := f.agree(ctx, begin, false)
+	if err != nil || begin.Knows == r.Knows {
+		return begun, err
+	}
+	r.First, r.Seen = false, begun.Nodes[r.Boot.Node].Renewals
+	return f.agree(ctx, r, false)
+}
+
+// agree has the leader commit one command.
+func (f *Forwarder) agree(ctx context.Context, cmd arbiter.Command, mayBatch bool) (arbiter.Record, error) {
 	if err := f.refuseAfterFailure(cmd); err != nil {
 		return arbiter.Record{}, err
 	}
@@ -95,7 +113,7 @@ func (f *Forwarder) Propose(ctx context.Context, cmd arbiter.Command) (arbiter.R
 		if leader == f.cfg.Self {
 			return f.local.Propose(ctx, cmd, arbiter.Encode(cmd))
 		}
-		return f.forward(ctx, leader, cmd, !seen.Outdated())
+		return f.forward(ctx, leader, cmd, mayBatch)
 	})
 	if err != nil {
 		return arbiter.Record{}, fmt.Errorf("%v: %w", cmd, err)
