@@ -1,15 +1,11 @@
 package raftnode
 
 import (
-	"bytes"
-	"context"
-	"net"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/raftnode/internal/mesh"
 )
 
 // held is a cluster in which a holds a group and the arbiter leads, on disks that can be made slow.
@@ -66,45 +62,26 @@ func TestASlowLeaderStaysWhereTheOthersReachFewer(t *testing.T) {
 	})
 }
 
-// toOlderRelease renames the request, so that the peer answers as a release that doesn't know it.
-type toOlderRelease struct{ net.Conn }
-
-func (c toOlderRelease) Write(b []byte) (int, error) {
-	return c.Conn.Write(bytes.ReplaceAll(b, []byte(`"`+mesh.AskReach+`"`), bytes.ToUpper([]byte(`"`+mesh.AskReach+`"`))))
-}
-
-// Without that trust, leadership could not leave a node that reaches fewer during an upgrade.
-func TestOnlyAnOlderReleaseIsBelievedWithoutTrying(t *testing.T) {
+func TestAPeerSaysWhichNodesAnswerIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, "a", "b", "old", "away")
+		c := newCluster(t, "a", "b", "c", "away")
 		defer c.stopAll()
-		c.tuneup = func(o *Options) {
-			dial := o.Dial
-			o.Dial = func(ctx context.Context, address string) (net.Conn, error) {
-				conn, err := dial(ctx, address)
-				if err == nil && address == "old:7420" {
-					conn = toOlderRelease{conn}
-				}
-				return conn, err
-			}
-		}
-		c.start("a", "b", "old")
+		c.start("a", "b", "c")
 		for _, row := range []struct {
 			name, peer, target string
 			want               bool
 		}{
-			{"a peer that gets an answer", "b", "old", true},
+			{"a peer that gets an answer", "b", "c", true},
 			{"a peer that gets no answer", "b", "away", false},
-			{"a peer of an older release", "old", "away", true},
 			{"a peer that is down", "away", "b", false},
 		} {
 			if got := c.nodes["a"].mesh.PeerReaches(t.Context(), row.peer, []string{row.target}); got != row.want {
 				t.Errorf("%s: %v, want %v", row.name, got, row.want)
 			}
 		}
-		c.net.Cut("old", "a")
-		if c.nodes["a"].mesh.PeerReaches(t.Context(), "old", []string{"b"}) {
-			t.Error("an older release whose answer is lost is believed")
+		c.net.Cut("c", "a")
+		if c.nodes["a"].mesh.PeerReaches(t.Context(), "c", []string{"b"}) {
+			t.Error("a peer whose answer is lost is believed")
 		}
 	})
 }

@@ -165,7 +165,7 @@ func TestACopyIsReplacedWhileTheDaemonRuns(t *testing.T) {
 	}
 }
 
-// An older release has no sets of targets. Its addresses stay up, and are found by neighbours.
+// An older release has no sets of targets, and its tables outlive its daemon.
 func TestTablesWithoutTargetsAreAdopted(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
@@ -174,12 +174,6 @@ func TestTablesWithoutTargetsAreAdopted(t *testing.T) {
 			t.Parallel()
 			s := newStage(t)
 			older := s.kernel(change)
-			var until time.Duration
-			if older.groups.byName["a"] != nil {
-				until = s.pooled(older, time.Minute)
-			} else {
-				until = s.bind(older, "db", time.Minute).Until()
-			}
 			older.disconnect()
 			awaitClosed()
 			commands := "flush chain inet solevip_test input; flush chain inet solevip_test output"
@@ -189,8 +183,13 @@ func TestTablesWithoutTargetsAreAdopted(t *testing.T) {
 			s.onNode("nft", commands)
 
 			k := s.kernel(change)
-			s.must(k.Sweep([]string{"db"}))
-			if !s.endsBy(k, "db", until) || !s.serves(s.client, vip6) {
+			s.must(k.Sweep(nil))
+			if k.groups.byName["a"] != nil {
+				s.pooled(k, time.Minute)
+			} else {
+				s.bind(k, "db", time.Minute)
+			}
+			if !s.serves(s.client, vip6) {
 				t.Errorf("the group is not up: %+v", s.group(k, "db"))
 			}
 		})

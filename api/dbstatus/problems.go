@@ -105,7 +105,7 @@ func (l *list) add(p api.Problem, summary bool) int {
 func overlap(a, b string) bool { return strings.Contains(a, b) || strings.Contains(b, a) }
 
 // addUncoded adds the texts that have no code, unless they are shown already: the error of each
-// member's last step, and the reasons of an older daemon.
+// member's last step, and the reason why failover is blocked.
 func (l *list) addUncoded(self string, g api.Group) {
 	add := func(p api.Problem, text string) {
 		shown := func(has api.Problem) bool {
@@ -126,9 +126,6 @@ func (l *list) addUncoded(self string, g api.Group) {
 			n.Note = cmp.Or(d.Server.Failed, n.Note)
 		}
 		add(api.Problem{Code: problem.Other, Node: n.Node, What: n.Node + ": "}, n.Note)
-		if len(g.Candidates) == 0 && d.Primary != "" && (d.Standby == "" || d.Standby == n.Node) {
-			add(api.Problem{Code: problem.Other, Node: n.Node, What: n.Node + " can't take over: "}, n.Why)
-		}
 	}
 }
 

@@ -79,19 +79,10 @@ func role(g api.Group, n api.DatabaseNode) string {
 }
 
 func state(n api.DatabaseNode) string {
-	switch {
-	case n.State == api.DatabaseReadOnly:
+	if n.State == api.DatabaseReadOnly {
 		return string(n.State)
-	case n.State != "":
-		return strings.ReplaceAll(string(n.State), "-", " ")
-	case n.Off: // an older daemon answered
-		return "powered off"
-	case n.Unknown:
-		return unknown
-	case n.Up:
-		return "running"
 	}
-	return "down"
+	return strings.ReplaceAll(string(n.State), "-", " ")
 }
 
 func lag(d *api.Database, n api.DatabaseNode) string {
@@ -112,7 +103,7 @@ func lag(d *api.Database, n api.DatabaseNode) string {
 }
 
 func takeOver(g api.Group, n api.DatabaseNode) string {
-	c := api.Candidate{CanTakeOver: len(g.Candidates) == 0 && n.MayTakeOver && g.Verdict.State != api.StateNoFailover} // an older daemon
+	var c api.Candidate
 	if i := slices.IndexFunc(g.Candidates, func(c api.Candidate) bool { return c.Node == n.Node }); i >= 0 {
 		c = g.Candidates[i]
 	}

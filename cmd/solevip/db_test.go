@@ -54,6 +54,7 @@ func TestDBStatusBeginsWithTheVerdict(t *testing.T) {
 		"the partner is off": {func(g *api.Group) {
 			g.Verdict.State, g.Verdict.Cause = api.StateNoFailover, off
 			g.Database.Standby, g.Database.Nodes[1] = "", api.DatabaseNode{Node: "db2", Off: true}
+			g.Database.Nodes[1].State, g.Candidates = api.DatabasePoweredOff, []api.Candidate{{Node: "db2"}}
 		}, "! orders is up on db1; no failover is possible: db2 is off (db1 writes, alone); no standby confirms its commits", "NODE ADDRESS ROLE STATE LAG POSITION CAN TAKE OVER db1 unknown primary running - unknown - db2 unknown replica powered off unknown unknown no next: switch it on"},
 		"a command is for another node": {func(g *api.Group) {
 			g.Verdict.State, g.Verdict.Cause = api.StateNoFailover, api.Problem{What: "it was stopped", Remedy: "to start it", Command: "systemctl start mariadb", RunOn: "db2"}
@@ -61,11 +62,12 @@ func TestDBStatusBeginsWithTheVerdict(t *testing.T) {
 		}, "! orders is up on db1; no failover is possible: it was stopped (db1 writes, alone); no standby confirms its commits", "next: to start it: systemctl start mariadb # on db2 END"},
 		"the writer's server is down": {func(g *api.Group) {
 			g.Verdict, g.Database.NoWrites, g.Database.Nodes[0].Up = api.Verdict{State: api.StateDown, Cause: crashed}, crashed, false
+			g.Database.Nodes[0].State = api.DatabaseDown
 		}, "✕ orders is down: db1's server is down (nobody writes; db1 wrote last)", "db1 unknown last primary down -"},
 		"it is blocked": {func(g *api.Group) {
 			g.Verdict, g.Blocked = api.Verdict{State: api.StateDown, Cause: off}, off.String()
 		}, "✕ orders is down: db2 is off (nobody writes; db1 wrote last)", "next: switch it on END"},
-		"an older daemon": {func(g *api.Group) { g.Verdict = api.Verdict{} },
+		"no verdict": {func(g *api.Group) { g.Verdict = api.Verdict{} },
 			"orders: db1 writes; db2 has every acknowledged write, and may take over", "db2 unknown sync standby running unknown unknown yes"},
 	} {
 		nodes := []api.DatabaseNode{{Node: "db1", Up: true}, {Node: "db2", Up: true, MayTakeOver: true, Complete: true}}
@@ -73,6 +75,8 @@ func TestDBStatusBeginsWithTheVerdict(t *testing.T) {
 			Name: "orders", Held: true, Holder: "db1", Verdict: api.Verdict{State: api.StateReady, UpOn: "db1", Successor: "db2"},
 			Database: &api.Database{Primary: "db1", Standby: "db2", LossAccepted: "uid 0: db init", Nodes: nodes},
 		}
+		nodes[0].State, nodes[1].State = api.DatabaseRunning, api.DatabaseRunning
+		g.Candidates = []api.Candidate{{Node: "db1"}, {Node: "db2", CanTakeOver: true}}
 		row.change(&g)
 		var out strings.Builder
 		printDatabase(&out, api.Status{Node: "arb"}, g)

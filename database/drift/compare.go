@@ -52,7 +52,7 @@ func Compare(here, there Server) []Difference {
 	return out
 }
 
-// byName also reports whether the list is complete. An older release sends only some settings.
+// byName also reports whether the list is complete. It is not while a server has given no answer.
 func (s Server) byName() (all map[string]database.Setting, complete bool) {
 	all = map[string]database.Setting{}
 	for _, set := range s.Settings {

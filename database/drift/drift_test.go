@@ -29,7 +29,7 @@ func TestProblems(t *testing.T) {
 			[]string{"restart pending on db1: a"}},
 		{"two defaults", set{Name: "a", Value: "1", Default: true}, set{Name: "a", Value: "2", Default: true}, nil},
 		{"set on one side", set{Name: "a", Value: "1", Default: true}, set{Name: "a", Value: "2", Explicit: true}, []string{"a is 1 on db2, and 2 on db1"}},
-		{"an older release sends only some", set{Name: "a", Value: "1", Explicit: true}, set{Name: "b"}, nil},
+		{"a list without defaults is incomplete", set{Name: "a", Value: "1", Explicit: true}, set{Name: "b"}, nil},
 		{"a secret", set{Name: "archive_command"}, set{Name: "archive_command", Value: "hush"}, []string{"archive_command is empty on db2, and (hidden) on db1"}},
 		{"an older peer's password", set{Name: "file_key_management_filekey"}, set{Name: "file_key_management_filekey", Value: "hush"},
 			[]string{"file_key_management_filekey is empty on db2, and (hidden) on db1"}},

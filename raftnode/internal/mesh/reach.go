@@ -151,14 +151,13 @@ func (m *Mesh) AllAnswer(ctx context.Context, names []string) bool {
 }
 
 // PeerReaches asks a peer to try the named nodes now. Its last poll is up to two paces old, and a
-// node that is being reloaded answers nobody. An older release doesn't know the request, so its
-// last poll is trusted.
+// node that is being reloaded answers nobody.
 func (m *Mesh) PeerReaches(ctx context.Context, peer string, names []string) bool {
 	ctx, cancel := context.WithTimeout(ctx, m.cfg.Heartbeat/2)
 	defer cancel()
 	var all bool
 	err := m.links[peer].Call(ctx, AskReach, names, &all)
-	return all || wire.Refused(err)
+	return err == nil && all
 }
 
 // HandleReach answers [AskReach].

@@ -148,10 +148,7 @@ func (g *Guard) adopt() (err error) {
 	if g.layout.guardsTargets, _, err = g.conn.findSet(g.layout.targets.pooled); err != nil {
 		return err
 	}
-	if err := g.Install(); err != nil {
-		return err
-	}
-	return g.live.addMissingTargets()
+	return g.Install()
 }
 
 // readFormer lists the addresses that the kernel's tables guard and the configuration lacks.

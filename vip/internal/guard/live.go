@@ -1,11 +1,8 @@
 package guard
 
 import (
-	"maps"
-	"slices"
 	"time"
 
-	"github.com/google/nftables"
 	"github.com/mdlayher/netlink"
 
 	"github.com/solevip/solevip/vip/internal/subject"
@@ -115,42 +112,4 @@ func (l *liveSets) commit(messages []netlink.Message) error {
 		l.forgetPool() // building the messages has already changed the list of members
 	}
 	return err
-}
-
-// addMissingTargets lets neighbour discovery pass for the addresses that an older release left
-// live. That release has no target sets, and an upgrade must not interrupt an address. A target
-// ends no later than its address, except that it gets at least MinTimeout.
-func (l *liveSets) addMissingTargets() error {
-	if !l.layout.guardsTargets {
-		return nil
-	}
-	before := l.clock()
-	missing := map[subject.Key]time.Duration{} // the time that the address had left
-	for _, pair := range [][2]sets{{l.layout.six, l.layout.targets}, {l.layout.local, l.layout.localTargets}} {
-		if err := l.conn.elements(pair[0].live, func(s subject.Key, left time.Duration) { missing[s] = left }); err != nil {
-			return err
-		}
-		if err := l.conn.elements(pair[1].live, func(s subject.Key, _ time.Duration) { delete(missing, s) }); err != nil {
-			return err
-		}
-	}
-	if len(missing) == 0 {
-		return nil
-	}
-	for try := range ArmTries { // a busy node needs more slack
-		spent := l.clock() - before + (Jitter+time.Duration(len(missing))*ArmCost)<<try
-		parts := map[*nftables.Set][]Entry{}
-		for s, left := range missing {
-			set := l.layout.of(s)[1].live
-			parts[set] = append(parts[set], Entry{Subject: s, Timeout: max(left-spent, MinTimeout).Truncate(time.Millisecond)})
-		}
-		var messages []netlink.Message
-		for set, entries := range parts {
-			messages = append(messages, rearming(set, entries)...)
-		}
-		if err := l.commit(messages); err != nil || l.clock()-before <= spent {
-			return err
-		}
-	}
-	return l.shut(slices.Collect(maps.Keys(missing))) // the kernel took too long
 }
