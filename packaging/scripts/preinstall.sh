@@ -8,7 +8,7 @@ command -v solevip >/dev/null || exit 0
 
 refuse() {
 	cat >&2 <<END
-solevip: error: not installed, because $1 is older than solevip 0.5.0
+solevip: error: not installed, because $1
 solevip: hint: nothing was changed. Upgrade every node to 0.5.0 first, which needs no outage.
   Or stop solevip on all nodes, install this package on each, and start them again.
 END
@@ -25,14 +25,15 @@ if [ -z "$version" ]; then
 	ledger=stopped
 fi
 case ${version#v} in
+0.0.0-*) ;; # Go's version of an untagged build names no release; the reload's check decides
 0~* | 0.[0-4].*)
 	if [ "$ledger" = stopped ]; then
 		[ -d /run/systemd/system ] || exit 0
 		systemctl --quiet is-active solevip.service solevip-arbiter.service || exit 0
 	fi
-	refuse "the running daemon ($version)"
+	refuse "the running daemon ($version) is older than solevip 0.5.0"
 	;;
 0.5.*)
-	case $ledger in [0-5]) refuse "another node of the cluster" ;; esac
+	case $ledger in [0-5]) refuse "another node of the cluster is older than solevip 0.5.0, or has never started" ;; esac
 	;;
 esac

@@ -7,7 +7,6 @@ import (
 	"encoding/pem"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -41,19 +40,7 @@ var (
 )
 
 func newRelease(r published.Release) release {
-	return release{r, sync.OnceValues(func() ([]byte, error) {
-		dir, err := os.MkdirTemp("", "solevip-release")
-		if err != nil {
-			return nil, err
-		}
-		defer os.RemoveAll(dir)
-		const script = `git clone -q --shared --no-checkout ../.. "$0"; cd "$0"; git checkout -q "$1"
-			DIST=dist packaging/packages.sh; mv dist/solevip_*.deb built.deb`
-		if out, err := exec.Command("sh", "-ec", script, dir, r.Commit).CombinedOutput(); err != nil {
-			return nil, fmt.Errorf("package of %s: %w\n%s", r.Version, err, out)
-		}
-		return os.ReadFile(filepath.Join(dir, "built.deb"))
-	})}
+	return release{r, sync.OnceValues(r.Deb)}
 }
 
 // TestAnsibleUpgradesAPair begins with a database pair that a published release has set up. A client

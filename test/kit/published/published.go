@@ -4,6 +4,7 @@ package published
 
 import (
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
@@ -45,4 +46,19 @@ func (r Release) Build(parent string) (string, error) {
 		return "", fmt.Errorf("build %s: %w: %s", r.Version, err, out)
 	}
 	return filepath.Join(dir, "solevip"), nil
+}
+
+// Deb builds the release's .deb with its own script. Release 0.1.0 had no package.
+func (r Release) Deb() ([]byte, error) {
+	dir, err := os.MkdirTemp("", "solevip-release")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(dir)
+	const script = `git clone -q --shared --no-checkout "$(git rev-parse --show-toplevel)" "$0"
+		cd "$0"; git checkout -q "$1"; DIST=dist packaging/packages.sh; mv dist/solevip_*.deb built.deb`
+	if out, err := exec.Command("sh", "-ec", script, dir, r.Commit).CombinedOutput(); err != nil {
+		return nil, fmt.Errorf("package of %s: %w\n%s", r.Version, err, out)
+	}
+	return os.ReadFile(filepath.Join(dir, "built.deb"))
 }
