@@ -7,7 +7,7 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// FenceCauses lists one [FenceCause] for each level that failed. Its method All returns them.
+// FenceCauses lists one [problem.FenceCause] for each level that failed. Its method All returns them.
 type FenceCauses = problem.FenceCauses
 
 // Cause is why a fence failed, in a few words for each level: "ipmi 10.1.0.5: no answer". Detail has all of it.

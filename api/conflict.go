@@ -6,15 +6,14 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// AddressConflict is a machine outside of the cluster that says on the link that it has an address of a
-// group.
+// AddressConflict is a host outside the cluster that claims one of a group's addresses on the link.
 type AddressConflict struct {
 	Address   string `json:"address"`
 	Interface string `json:"interface"` // of the node that shows this status
 	MAC       string `json:"mac"`
 }
 
-// Contest says what a stranger means for the group, and what to do.
+// Contest says what an address conflict means for the group, and what to do.
 func (g Group) Contest(s AddressConflict) Problem {
 	p := Problem{Code: problem.AddressContested, Group: g.Name, What: fmt.Sprintf("another host has %s (MAC address %s, on %s)", s.Address, s.MAC, s.Interface)}
 	if g.Up {

@@ -9,10 +9,10 @@ import (
 
 // Database is what is known of the data behind a group.
 type Database struct {
-	Primary string `json:"writer"`            // whose log is the truth; "" when nobody said yet
+	Primary string `json:"writer"`            // has the authoritative data; "" until one is chosen
 	Since   string `json:"since,omitempty"`   // RFC 3339: when it began to write
-	Standby string `json:"partner,omitempty"` // has every acknowledged write, too; "" when the primary is alone
-	// LossAccepted says who decided, and why, that the primary has the data that count.
+	Standby string `json:"partner,omitempty"` // has every acknowledged write too; "" if there is none
+	// LossAccepted is the operator who chose the primary's data as authoritative, and the reason.
 	LossAccepted string          `json:"entrusted,omitempty"`
 	Nodes        []DatabaseNode  `json:"nodes"`
 	Server       *DatabaseServer `json:"server,omitempty"` // of the node that was asked
@@ -23,9 +23,9 @@ type Database struct {
 	// ReplicaProblems say why members other than the synchronous standby don't replicate, in a group of
 	// three or more. It is nil from a daemon of an older release.
 	ReplicaProblems []Problem `json:"replica_problems,omitzero"`
-	// Unopened says that the writer was named, and solevip has not opened its server yet.
+	// Unopened says that the primary was chosen, and solevip has not promoted its server yet.
 	Unopened bool `json:"unopened,omitempty"`
-	// Fork is set on a former writer: nothing that it wrote beyond this position was acknowledged.
+	// Fork is set on a former primary: nothing that it wrote beyond this position was acknowledged.
 	Fork string `json:"fork,omitempty"`
 	// Warnings say what could cost writes, or keeps this node's server away.
 	Warnings []string `json:"warnings,omitempty"`
@@ -33,15 +33,15 @@ type Database struct {
 	DetachedBy string `json:"detached_by,omitempty"`
 	// Restored says that Primary is "" because the ledger comes from a backup.
 	Restored bool `json:"restored,omitempty"`
-	// NoFailover says why no node could take over if the writer died now, whatever the partner has:
-	// there would be no quorum, or maintenance is on.
+	// NoFailover says why no node could take over if the primary died now, whatever the standby
+	// has: there would be no quorum, or maintenance is on.
 	NoFailover string `json:"no_failover,omitempty"`
 	// Unread says that Primary is "" because the node has not reached the ledger since it started.
 	Unread bool `json:"unread,omitempty"`
 	// NoWrites is why no server is known to take writes. It is zero while the holder's does.
 	NoWrites Problem `json:"no_writes,omitzero"`
-	// Named says that LossAccepted still matters: Writer is not opened yet, or it writes alone in the
-	// first epoch after an operator gave up other data.
+	// Named says that LossAccepted still matters. Either Primary is not promoted yet, or it runs
+	// without a standby in the first epoch after an operator gave up other data.
 	Named bool `json:"named,omitempty"`
 	// LostByMove says which replication slots a move to the synchronous standby would lose.
 	LostByMove string `json:"lost_by_move,omitempty"`
@@ -202,13 +202,14 @@ type RebuildAnswer struct {
 	Backup bool `json:"backup,omitempty"`
 }
 
-// AcceptLossRequest is an operator's word that a node has the data that count: the first time, or when the only complete copy is
-// lost. Without a node, the database of the group is forgotten.
+// AcceptLossRequest is an operator's decision that a node has the authoritative data. It chooses
+// the first primary, or a new one when the only complete copy is lost. With an empty To, the ledger
+// forgets the group's database.
 type AcceptLossRequest struct {
 	Group    string `json:"group"`
 	To       string `json:"to,omitempty"`
 	Operator string `json:"operator"`
 	Reason   string `json:"reason"`
-	// First says that nobody may have been entrusted before.
+	// First refuses the request if a primary has been chosen before.
 	First bool `json:"first,omitempty"`
 }

@@ -9,7 +9,8 @@ import (
 type DetachRequest struct {
 	Group    string `json:"group"`
 	Operator string `json:"operator"`
-	// Primary is the node that the operator was shown as the primary. If it is another by now, the request is refused.
+	// Primary is the primary that the operator was shown. The request is refused if it has changed
+	// since.
 	Primary string `json:"writer,omitempty"`
 	// Undo says that the server is set up for solevip again.
 	Undo bool `json:"undo,omitempty"`

@@ -1,8 +1,7 @@
 package api
 
-import ()
-
-// ErrantRequest asks for the rows and statements that the status leaves out.
+// ErrantRequest asks for the rows and statements of errant transactions, which the status leaves
+// out.
 type ErrantRequest struct {
 	Group string `json:"group"`
 }
@@ -11,6 +10,7 @@ type ErrantRequest struct {
 type ErrantAnswer struct {
 	// Errant is [DatabaseServer.Errant] with the first rows or statements of those transactions.
 	Errant string `json:"extra,omitempty"`
-	// Messages are those of the server and its programs, each after what the status says in its place.
+	// Messages are the private messages of the server and its programs. Each follows the text that
+	// the status shows in its place.
 	Messages []string `json:"messages,omitempty"`
 }

@@ -20,7 +20,7 @@ type Requests interface {
 	// Switchover moves a group, and waits until a node has it up again. It is an error if that node
 	// is not the target.
 	Switchover(ctx context.Context, r SwitchoverRequest) (SwitchoverAnswer, error)
-	// OutOfService takes a node out of service, or back into it.
+	// OutOfService takes a node out of service, or puts it back in service.
 	OutOfService(ctx context.Context, r OutOfServiceRequest) error
 	// Drain takes a step of the node's drain.
 	Drain(ctx context.Context, r DrainRequest) (DrainAnswer, error)
@@ -51,7 +51,7 @@ type Requests interface {
 	// LedgerConfirm takes an operator's word that a ledger which went back may be acted on.
 	LedgerConfirm(ctx context.Context, r LedgerConfirmRequest) error
 
-	// AcceptLoss records an operator's word that a node has the data that count.
+	// AcceptLoss records an operator's decision that a node has the authoritative data.
 	AcceptLoss(ctx context.Context, r AcceptLossRequest) error
 	// CheckAcceptLoss changes nothing, and returns the error with which AcceptLoss would be refused.
 	CheckAcceptLoss(ctx context.Context, r AcceptLossRequest) error
@@ -65,7 +65,7 @@ type Requests interface {
 	// Detach has the ledger agree, and returns when the node leaves its server alone. It doesn't
 	// change the server.
 	Detach(ctx context.Context, r DetachRequest) error
-	// Errant shows the rows and statements that the status leaves out. Only the control socket
-	// passes that request on: see [ReadOnly].
+	// Errant returns the rows and statements of errant transactions, which the status leaves out.
+	// Only the control socket passes that request on: see [ReadOnly].
 	Errant(ctx context.Context, r ErrantRequest) (ErrantAnswer, error)
 }

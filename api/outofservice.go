@@ -1,7 +1,7 @@
 package api
 
-// OutOfServiceRequest takes a node out of service: it hands over what it holds, and takes nothing until it is
-// online again.
+// OutOfServiceRequest takes a node out of service, or with On unset puts it back. A node that is
+// out of service hands over its groups, and takes none until it is online again.
 type OutOfServiceRequest struct {
 	Node     string `json:"node"`
 	On       bool   `json:"on"`

@@ -90,9 +90,9 @@ type Machine struct {
 	Self bool   `json:"self,omitempty"` // it is the node that was asked
 	Role string `json:"role"`           // member, arbiter
 	Boot string `json:"boot"`
-	// RenewalAgeMS is how long ago this node saw its beat change; -1 when it never beat.
+	// RenewalAgeMS is how long ago the answering node saw it renew its lease; -1 if it never has.
 	RenewalAgeMS int64 `json:"beat_age_ms"`
-	Silent       bool  `json:"silent,omitempty"` // it beat, and has not done so for longer than a lease lasts
+	Silent       bool  `json:"silent,omitempty"` // it has stopped renewing for longer than a lease lasts
 	Fenced       bool  `json:"fenced"`           // this boot was proved or attested dead
 	// PoweredOn says that it is Fenced, and that its machine has power again. It has not rejoined yet.
 	PoweredOn bool `json:"powered_on,omitempty"`
@@ -106,7 +106,7 @@ type Machine struct {
 	FailsafePossible bool `json:"failsafe_possible,omitempty"`
 	// Returned says that it registered a new boot, and that a group still waits for a former one.
 	Returned bool `json:"returned,omitempty"`
-	// OutOfService says who took it out of service, and why; "" when nobody did.
+	// OutOfService says who took the node out of service, and why; "" while it is in service.
 	OutOfService string `json:"standby,omitempty"`
 	// Drain says that it waits for the drain lock, or what it does with it.
 	Drain DrainState `json:"drain,omitempty"`

@@ -2,11 +2,14 @@ package arbiter
 
 import "fmt"
 
-// AcceptLoss is an operator's word that a node has the data that count: when a database begins, and when the only complete copy is
-// lost. What others have beyond that is given up. An empty To forgets the database of the group.
+// AcceptLoss is an operator's decision that the node To has the authoritative data. It chooses a
+// database's first primary, or a new one when the only complete copy is lost. Any further
+// transactions on other nodes are given up. With an empty To, the ledger forgets the group's
+// database.
 //
-// It is refused while somebody writes, and a [Take] in between makes it stale. What was under way then is refused in its
-// turn: an [SetPrimary] of a holder that is not the primary any more, and the take of a former standby.
+// It is refused while a primary may accept writes, and a [Take] in between makes it stale. Once it
+// is agreed, two commands that may be under way are refused: the [SetPrimary] of a holder that is
+// no longer the primary, and the Take of a former standby.
 type AcceptLoss struct {
 	Node     string `json:"node"` // the node whose daemon the operator asked
 	Group    string `json:"group"`
@@ -54,7 +57,7 @@ func (c AcceptLoss) apply(r Record) (Record, error) {
 	}
 	if r.KnowsCopies() {
 		g.Data.Distrusts, g.Data.GivenUp = was.Distrusts+1, g.Epoch
-		if !g.Holder.IsZero() && !was.IsDetached() { // it has not opened, and may yet do so in this epoch
+		if !g.Holder.IsZero() && !was.IsDetached() { // it is not promoted, but may be in this epoch
 			g.Data.GivenUp--
 		}
 		if told, _ := to.Server(c.Group); c.To != "" {

@@ -27,7 +27,7 @@ func (b *Batch) Record() Record {
 	return b.record
 }
 
-// Renewals is the [Node.Renewals] of a node after the commands so far.
+// Renewals returns a node's [Node.Renewals] after the commands so far.
 func (b *Batch) Renewals(node string) uint64 { return b.record.Nodes[node].Renewals }
 
 // Version is the version in force after the commands so far.

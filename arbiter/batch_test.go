@@ -14,7 +14,7 @@ import (
 // and the same refusals. It must also leave every record alone that it was given or has returned.
 func TestABatchIsItsCommandsOneByOne(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		r, runIDs := Record{}, 0
+		r, boots := Record{}, 0
 		draw := func() Command { return anyCommand(t, r) }
 		for _, n := range []string{"a", "b", "c"} {
 			r, _ = Apply(r, Register{Boot: Boot{Node: n, Kernel: "k", Incarnation: "i"}})
@@ -23,7 +23,7 @@ func TestABatchIsItsCommandsOneByOne(t *testing.T) {
 			if rapid.Bool().Draw(t, "one was taken without") {
 				r, _ = Apply(r, Take{Group: "g", Boot: r.Nodes["a"].Boot, Protection: ProtectFence})
 			}
-			r.Version, draw = withAddresses, func() Command { return randomCommand(t, r, &runIDs) }
+			r.Version, draw = withAddresses, func() Command { return randomCommand(t, r, &boots) }
 		}
 		batch := NewBatch(r)
 		for range 8 {

@@ -119,7 +119,7 @@ type Cycled struct {
 	Rival  Rival    `json:"rival,omitzero"` // for CycleAbandoned
 	Method string   `json:"method,omitempty"`
 	Detail string   `json:"detail,omitempty"`
-	Causes string   `json:"causes,omitempty"` // of a cut that failed, from [Record.CausesToRecord]
+	Causes string   `json:"causes,omitempty"` // a [problem.FenceCauses], if the power-off failed
 	At     int64    `json:"at,omitempty"`
 }
 

@@ -8,30 +8,31 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// Behind a group may be a database. Then it matters who has every write that a client was told is
-// committed: two machines that both work need not have the same data. The ledger knows that, because
-// each order of two steps is kept to. To add a partner, the writer's server waits for it first, and then
-// the ledger says so ([AddStandby]). To go on alone, the ledger says so first ([DropStandby]), and then the server
-// stops waiting. So whoever the ledger names is complete, whatever fails in between.
+// A group may have a database. It then matters which nodes have every write that a client was told
+// is committed, because two working servers need not have the same data. The ledger knows that,
+// because two changes each keep a fixed order. To add a standby, the primary's server first waits
+// for it, and then the ledger records it ([AddStandby]). To drop the standby, the ledger records
+// that first ([DropStandby]), and then the server stops waiting. So a node that the ledger names
+// has every such write, whatever fails in between.
 
 // Data is who has every acknowledged write of the database behind a group. The zero value is a group
 // without a database, or one of which nobody said yet who has the data.
 type Data struct {
-	// Primary is the node whose log is the truth; "" while nobody said which.
+	// Primary is the node with the authoritative data; "" until one is chosen.
 	Primary string `json:"writer,omitempty"`
-	// Epoch is the one in which Primary began to write, newest first; 0 while it didn't yet.
+	// Epoch is the newest epoch in which Primary was promoted; 0 if it has not been yet.
 	Epoch uint64 `json:"epoch,omitempty"`
-	// Standby has everything that was acknowledged, as long as its server lives RunID; "" while the
-	// primary is alone.
+	// Standby has every acknowledged write, as long as its server's run ID is RunID. It is "" while
+	// the primary has no standby.
 	Standby string `json:"partner,omitempty"`
 	RunID   string `json:"life,omitempty"`
-	// Position is where Primary's log went on from Former's, in the words of the server: for people, and for
-	// Former when it comes back.
+	// Position is where Primary's log continued from Former's, in the server's own notation. It is
+	// for people, and for Former when it comes back.
 	Position string `json:"position,omitempty"`
-	// Former is the writer before, until it is complete again.
+	// Former is the previous primary, until it has every acknowledged write again.
 	Former string `json:"former,omitempty"`
-	// Clean says that Primary took over as Former's partner: what Former has beyond Position was never
-	// acknowledged.
+	// Clean says that Primary took over as Former's standby. So nothing that Former has beyond
+	// Position was acknowledged.
 	Clean bool `json:"clean,omitempty"`
 	// Earlier and EarlierPosition keep a clean Former and its Position through further failovers, until
 	// that node is complete again; from version 5 on.
@@ -39,18 +40,18 @@ type Data struct {
 	EarlierPosition string `json:"earlier_position,omitempty"`
 	// Promotions lists the last promotions of a standby, from version 6 on: see [Data.PastPromotions].
 	Promotions string `json:"promotions,omitempty"`
-	// LossAccepted is the operator and the reason, when a person decided who has the data that count. It
-	// stays, whoever writes later, until the next such decision.
+	// LossAccepted is the operator and the reason of the last [AcceptLoss]. It stays through later
+	// changes of the primary, until the next such decision.
 	LossAccepted string `json:"entrusted,omitempty"`
-	// Serial counts the changes of who has the data. A [AddStandby] quotes it.
+	// Serial counts the changes of who has the data. An [AddStandby] quotes it.
 	Serial uint64 `json:"serial,omitempty"`
-	// At is when Primary last began to write, or was entrusted, by the wall clock of who proposed that, in Unix
-	// milliseconds: for people, never compared.
+	// At is when Primary was last promoted, or chosen by an operator. It is the proposer's wall
+	// clock in Unix milliseconds: for people, never compared.
 	At int64 `json:"at,omitempty"`
 	// DetachedBy is the operator of a [Detach] that is in force, from version 3 on. There is no Standby then.
 	DetachedBy string `json:"detached_by,omitempty"`
 	// Ordinary are the nodes whose servers were detached and not set up again, sorted, with spaces
-	// between them. None of them becomes the partner.
+	// between them. None of them becomes the standby.
 	Ordinary string `json:"ordinary,omitempty"`
 	// Copies are the trusted copies as NODE=ID, sorted, with spaces between them: see [Trust]. Without
 	// a list, as before version 3, all are trusted. Distrusts counts how often one was taken off it.
@@ -58,7 +59,7 @@ type Data struct {
 	Distrusts uint64 `json:"distrusts,omitempty"`
 	// Heartbeat is the newest one that a former process reported: see [Record.NewestHeartbeat].
 	Heartbeat Heartbeat `json:"heartbeat,omitzero"`
-	// GivenUp is the last epoch before an operator named the writer. Its heartbeats, and those
+	// GivenUp is the last epoch before an operator chose the primary. Its heartbeats, and those
 	// before, may be missing from the data that count.
 	GivenUp uint64 `json:"given_up,omitempty"`
 	// Unfenced is the primary that its standby has cleared without evidence that it stopped, from version
@@ -71,7 +72,7 @@ type Data struct {
 func (d Data) Known() bool { return d.Primary != "" || d.Former != "" }
 
 // Fork is the position beyond which nothing that a node wrote was acknowledged. It is "" unless the
-// node is a former writer, and its partner took over.
+// node is a former primary, and its standby took over.
 func (d Data) Fork(node string) string {
 	if d.Earlier == node {
 		return d.EarlierPosition
@@ -87,8 +88,8 @@ func (g Group) Writes() bool {
 	return !g.Holder.IsZero() && g.Holder.Node == g.Data.Primary && g.Data.Epoch == g.Epoch
 }
 
-// MayWrite says why a node may not take the database behind a group, in words for its operator, and is nil
-// when it may. Life is that of its server now.
+// MayWrite says why a node may not take a group's database, in words for an operator, or is nil if
+// it may. runID is the current run ID of the node's server.
 func (r Record) MayWrite(group, node, runID string) error {
 	return r.Groups[group].Data.mayWrite(group, node, runID)
 }
@@ -144,13 +145,14 @@ func (d Data) restored() Data {
 	return Data{Former: d.Primary, Serial: d.Serial, LossAccepted: d.LossAccepted, At: d.At, Ordinary: d.Ordinary, Copies: d.Copies, Distrusts: d.Distrusts, Unfenced: d.Unfenced}
 }
 
-// maxRunID bounds the life of a server, and maxPosition what it calls a place in its log, in bytes.
+// maxRunID limits the length of a server's run ID, and maxPosition that of a position in its log,
+// in bytes.
 const (
 	maxRunID    = 200
 	maxPosition = 4096
 )
 
-// checkRunID refuses what is no life of a server: it is one word.
+// checkRunID refuses a run ID that is not one printable word of at most maxRunID bytes.
 func checkRunID(runID string) error {
 	if !isRunID(runID) {
 		return refuse(Unacceptable, "%.40q is not a valid id of a server run", runID)

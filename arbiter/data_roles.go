@@ -2,24 +2,26 @@ package arbiter
 
 import "fmt"
 
-// SetPrimary says that the holder's server is about to accept writes. It is proposed when everything that the
-// server ever received is applied, and nothing is written before it is agreed. From then on the primary is
-// alone: what it acknowledges, nobody else need have.
+// SetPrimary records that the holder's server is about to accept writes. The holder proposes it
+// once the server has applied everything that it received, and allows no write before it is agreed.
+// From then on the primary has no standby, so no other node need have the writes that it
+// acknowledges.
 type SetPrimary struct {
 	Group string `json:"group"`
 	Boot  Boot   `json:"boot"`
 	Epoch uint64 `json:"epoch"`
-	// RunID is that in which the server applied everything. It may have restarted since the take.
+	// RunID is the server's run ID when it had applied everything. It may have restarted since the
+	// [Take].
 	RunID string `json:"life"`
 	// Position is the end of the server's log.
 	Position string `json:"position,omitempty"`
 	At       int64  `json:"at,omitempty"`
-	// Seen is [Data.Serial] when it was proposed, from version 4 on. One that was under way for long
-	// drops no partner of a later pairing.
+	// Seen is [Data.Serial] when the command was proposed, from version 4 on. It keeps a delayed
+	// command from dropping a standby that was added later.
 	Seen uint64 `json:"seen,omitempty"`
 }
 
-// withSetPrimarySeen is the version that brought [SetPrimary.Seen].
+// withSetPrimarySeen is the ledger version that added [SetPrimary.Seen].
 const withSetPrimarySeen = 4
 
 // Quoting returns the command with the serial of a record, if all nodes can read that.
@@ -39,7 +41,7 @@ type AddStandby struct {
 	Boot    Boot   `json:"boot"`
 	Epoch   uint64 `json:"epoch"`
 	Standby string `json:"partner"`
-	RunID   string `json:"life"` // as the standby told last
+	RunID   string `json:"life"` // as the standby last reported it
 	Seen    uint64 `json:"seen"` // [Data.Serial] when the server began to wait
 }
 
@@ -50,10 +52,11 @@ type DropStandby struct {
 	Group string `json:"group"`
 	Boot  Boot   `json:"boot"`
 	Epoch uint64 `json:"epoch"`
-	// Gap says that the writer has committed what isn't in its log, so no other copy is trusted any more.
+	// Gap says that the primary has committed transactions that are not in its log, so no other
+	// copy is trusted any more.
 	Gap bool `json:"gap,omitempty"`
-	// Seen is [Data.Serial] when it was proposed, from version 3 on. One that was under way for long
-	// drops no partner of a later pairing.
+	// Seen is [Data.Serial] when the command was proposed, from version 3 on. It keeps a delayed
+	// command from dropping a standby that was added later.
 	Seen uint64 `json:"seen,omitempty"`
 }
 
@@ -95,7 +98,8 @@ func (c SetPrimary) apply(r Record) (Record, error) {
 		return r, refuse(Unacceptable, "%v may still write to the database of %s", g.Suspect, c.Group)
 	case g.Protection != ProtectFence && !r.KnowsUnfenced():
 		return r, refuse(Unacceptable, "%s is held under protection %s, and a database needs %s", c.Group, g.Protection, ProtectFence)
-	case c.Seen != 0 && d.Epoch == c.Epoch && d.Standby != "" && d.Serial > c.Seen+1: // one change may be a [AddStandby] whose answer was lost
+	// One change may be an [AddStandby] whose answer was lost.
+	case c.Seen != 0 && d.Epoch == c.Epoch && d.Standby != "" && d.Serial > c.Seen+1:
 		return r, refuse(Stale, "%s became the synchronous standby of %s after this was proposed (%d, now %d)", d.Standby, c.Group, c.Seen, d.Serial)
 	}
 	if err := g.writable(c.Group, c.Boot, c.RunID); err != nil {
@@ -113,7 +117,8 @@ func (c SetPrimary) apply(r Record) (Record, error) {
 	case d.Former == "" || d.Epoch == 0:
 		d.Position = c.Position
 	default:
-		// The former writer wasn't back yet: what it has is still compared with where the two logs parted.
+		// The former primary is not back yet. Its data are still compared with the position at
+		// which the two logs parted.
 	}
 	d.Epoch, d.Standby, d.RunID, d.At, d.Serial = c.Epoch, "", "", c.At, g.Data.Serial+1
 	d.Unfenced = Boot{}
@@ -121,7 +126,7 @@ func (c SetPrimary) apply(r Record) (Record, error) {
 	return r.withGroup(c.Group, g), nil
 }
 
-// writes refuses a boot that did not open the database of a group in this epoch.
+// writes refuses a boot that did not promote the database of a group in this epoch.
 func writes(r Record, b Boot, group string, epoch uint64) (Group, error) {
 	g, err := holds(r, b, group, epoch)
 	if err == nil && !g.Writes() {
@@ -171,7 +176,7 @@ func (c DropStandby) apply(r Record) (Record, error) {
 	if err != nil {
 		return r, err
 	}
-	// One change may be a [AddStandby] whose answer was lost, and which this is meant to undo.
+	// One change may be an [AddStandby] whose answer was lost, and which this is meant to undo.
 	if !c.Gap && c.Seen != 0 && g.Data.Standby != "" && g.Data.Serial > c.Seen+1 {
 		return r, refuse(Stale, "%s became the synchronous standby of %s after this was proposed (%d, now %d)", g.Data.Standby, c.Group, c.Seen, g.Data.Serial)
 	}

@@ -103,7 +103,7 @@ func FuzzServers(f *testing.F) {
 	})
 }
 
-// A node that hears nothing from the ledger goes on beating, and its reports don't arrive.
+// A node that hears nothing from the ledger goes on renewing, and its reports don't arrive.
 func TestARenewalThatQuotesAnOldOneRenewsNoReport(t *testing.T) {
 	boot := Boot{Node: "db1", Kernel: "k", Incarnation: "i"}
 	r := Record{Version: Version, Nodes: map[string]Node{"db1": {Boot: boot, Renewals: 1}}}

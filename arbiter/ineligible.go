@@ -9,7 +9,7 @@ import (
 
 // A planned move should not go to a node that can't take the group, and an operator whose move
 // failed wants to read the reason. Both are known on another node than the one that is asked. So
-// from version 2 on a beat names the groups that its boot can't take, and a release gives its
+// from version 2 on, a renewal names the groups that its boot can't take, and a release gives its
 // reason. Both are for people: no rule depends on them.
 
 // maxWhy bounds one reason in the ledger, and maxIneligible all reasons of a node, in bytes.
@@ -30,8 +30,8 @@ func Brief(why string) string {
 	return strings.ToValidUTF8(head, "") + " ... " + strings.ToValidUTF8(tail, "")
 }
 
-// Ineligible is the text of [Node.Ineligible] for groups and why each can't be taken. A reason is left out
-// where the text would get too long.
+// Ineligible formats [Node.Ineligible] from the reason, by group, why a node can't take that group.
+// A reason is left out where the text would get too long.
 func Ineligible(why map[string]string) string {
 	var out strings.Builder
 	for _, group := range slices.Sorted(maps.Keys(why)) {
@@ -44,7 +44,7 @@ func Ineligible(why map[string]string) string {
 	return out.String()
 }
 
-// WhyIneligible is why the node's boot can't take a group, as of its last beat, or "".
+// WhyIneligible is why the node's boot can't take a group, as of its last renewal, or "".
 func (n Node) WhyIneligible(group string) string { return lookUp(n.Ineligible, group) }
 
 // lookUp finds a group's value in lines of a name, a tab and a value.
@@ -76,9 +76,9 @@ func (n Node) AllIneligible() map[string]string {
 // releases store the line and never look it up.
 const replicaSuffix = "/replica"
 
-// Replica is a further line of [Node.Ineligible]: the node can't take the group only because its server
-// is a healthy replica, which manager could promote. It shares a beat with the reason, so the two
-// never disagree.
+// Replica is a further line of [Node.Ineligible]: the node can't take the group only because its
+// server is a healthy replica, which manager could promote. It is sent in the same renewal as the
+// reason, so the two never disagree.
 func Replica(group, manager string) string {
 	return group + replicaSuffix + "\t" + Brief(manager) + "\n"
 }

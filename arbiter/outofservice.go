@@ -5,9 +5,9 @@ import (
 	"fmt"
 )
 
-// OutOfService takes a node out of service, or back into it: a node on standby hands over what it holds, and
-// takes nothing. That outlives its daemon and its boots. Who may hold what is safe without it, so it only tells
-// the node itself what to wish for.
+// OutOfService takes a node out of service, or puts it back. A node that is out of service hands
+// over its groups, and takes none. The state outlasts restarts and reboots. No safety rule depends
+// on it: it only tells the node itself which groups to ask for.
 type OutOfService struct {
 	Node     string `json:"node"` // the node whose daemon the operator asked
 	Target   string `json:"target"`

@@ -2,15 +2,15 @@ package arbiter
 
 import "fmt"
 
-// ReportPowerOn tells that a node which this boot had fenced was given its power back, or that this failed. It is
-// for people, and changes nothing: the boot that was fenced is over, whatever becomes of its machine.
+// ReportPowerOn records that a node which this boot had fenced was powered on again, or that this
+// failed. It is only for the history: the fenced boot is over, whatever becomes of its machine.
 type ReportPowerOn struct {
 	Boot   Boot   `json:"boot"` // the fencer
 	Target Boot   `json:"target"`
 	On     bool   `json:"on"` // the devices read on
 	Method string `json:"method,omitempty"`
 	Detail string `json:"detail,omitempty"`
-	Group  string `json:"group,omitempty"` // that was up again by then; empty for an operator
+	Group  string `json:"group,omitempty"` // the group that was up again; "" for an operator's order
 	Epoch  uint64 `json:"epoch,omitempty"`
 	// Operator ordered it, for Reason; both are empty when the rule did.
 	Operator string `json:"operator,omitempty"`

@@ -7,19 +7,19 @@ import (
 	"strings"
 )
 
-// Served is a node's own database server behind a group, as its beats tell.
+// Served is a node's own database server behind a group, as its renewals report it.
 type Served struct {
-	// RunID is a word that changes when the server may have forgotten what it acknowledged as a standby. It is ""
-	// while the server is down.
+	// RunID is one word, which changes when the server may have lost writes that it acknowledged as
+	// a standby. It is "" while the server is down.
 	RunID string
 	Note  string // how it stands, for people
 
 	// Copy is the id of its copy of the data; "" where that isn't known.
 	Copy string
-	// Committed is the newest heartbeat that this process has committed as the writer.
+	// Committed is the newest heartbeat that this process has committed as the primary.
 	Committed Heartbeat
 	// Facts are what else the node reports, on one line without tabs. The ledger doesn't read them.
-	// Gist is a word that changes when they must not wait for the next beat. It isn't read back.
+	// Gist is a word that changes when they must not wait for the next renewal. It isn't read back.
 	Facts, Gist string
 }
 
@@ -72,8 +72,8 @@ func (n Node) Server(group string) (s Served, told bool) {
 	return s, told
 }
 
-// SameRunIDs reports whether two texts tell of the same servers in the same lives and with
-// the same gist, whatever their notes say.
+// SameRunIDs reports whether two texts of [Node.Servers] have the same servers, with the same run
+// IDs and the same [Served.Gist]. It ignores their notes.
 func SameRunIDs(a, b string) bool {
 	return a == b || runIDs(a) == runIDs(b)
 }

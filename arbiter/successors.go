@@ -6,29 +6,30 @@ import (
 	"time"
 )
 
-// A holder that has lost the ledger may renew by the promises of its heirs: the members that may
-// take its groups. Its beat then stands still while its lease runs, and only an heir can know when
-// that lease is over. So the ledger lets no other node act on that silence.
+// A holder that has lost the ledger may renew by the promises of its successors: the members that
+// may take its groups. Its count of renewals then stands still while its lease runs, and only a
+// successor can know when that lease is over. So the ledger lets no other node act on that silence.
 
-// withSuccessors is the version that brought [Node.Successors] and [Group.Promise].
+// withSuccessors is the ledger version that added [Node.Successors] and [Group.Promise].
 const withSuccessors = 4
 
 // KnowsSuccessors reports whether a node can record its successors.
 func (r Record) KnowsSuccessors() bool { return r.AtLeast(withSuccessors) }
 
-// Successors are names of nodes, sorted, with spaces between them. It is a text so that records compare.
+// Successors is a sorted list of node names, separated by spaces. It is a string so that records
+// stay comparable.
 type Successors string
 
-// SuccessorsNamed lists each of the nodes once.
+// SuccessorsNamed returns the list of these nodes, without duplicates.
 func SuccessorsNamed(nodes ...string) Successors {
 	return Successors(strings.Join(slices.Compact(slices.Sorted(slices.Values(nodes))), " "))
 }
 
 // Names are the nodes of the list.
-func (h Successors) Names() []string { return strings.Fields(string(h)) }
+func (s Successors) Names() []string { return strings.Fields(string(s)) }
 
-// Exclude reports whether there are heirs, and a node is not among them.
-func (h Successors) Exclude(node string) bool { return h != "" && !slices.Contains(h.Names(), node) }
+// Exclude reports whether the list has successors, and a node is not among them.
+func (s Successors) Exclude(node string) bool { return s != "" && !slices.Contains(s.Names(), node) }
 
 // Promise says that a boot which is no longer a group's holder may still renew by promises. Another
 // boot has registered in its name, or the ledger was restored. The zero value is none.
@@ -76,7 +77,8 @@ func (r Record) trustedOver(before Record, c Register) map[string]Group {
 	return out
 }
 
-// withSuspect returns the group with another suspect, or none. The former one's heirs go with it.
+// withSuspect returns the group with another suspect, or none. It forgets the former suspect's
+// successors.
 func (g Group) withSuspect(b Boot) Group {
 	if g.Suspect = b; g.Promise.Successors != "" {
 		g.Promise = Promise{}
@@ -90,7 +92,7 @@ func (r Record) AwaitsSuccessor(g Group) bool {
 	return g.Promise.Successors != "" && g.Protection == ProtectLease && r.Nodes[g.Suspect.Node].Boot.Kernel != g.Suspect.Kernel
 }
 
-// lapse agrees that a former boot's lease is over, because one heir's last promise to it is.
+// lapse agrees that a former boot's lease is over, because one successor's last promise to it is.
 func (c Clear) lapse(r Record) (Record, error) {
 	switch g := r.Groups[c.Group]; {
 	case g.Epoch != c.Epoch || g.Suspect != c.Suspect || !r.AwaitsSuccessor(g):

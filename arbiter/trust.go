@@ -128,9 +128,9 @@ func (c Trust) apply(r Record) (Record, error) {
 	return r.withGroup(c.Group, g), nil
 }
 
-// acceptedCopies is the list once an operator has named the primary, whose server has a copy with
-// an id. The other copies stay trusted only if they go on from the same history. They don't if the
-// primary's copy was never trusted, or if the last primary is named again because it lost writes.
+// acceptedCopies returns [Data.Copies] after an [AcceptLoss] has chosen the primary to, whose copy
+// has this id. The other copies stay trusted only if they share its history. They don't if the
+// primary's copy was never trusted, or if the last primary is chosen again because it lost writes.
 func (d Data) acceptedCopies(to, id string) string {
 	if id == "" { // its server, or its release, can't identify a copy
 		return d.Copies

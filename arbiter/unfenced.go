@@ -1,8 +1,8 @@
 package arbiter
 
 // A database can fail over while its primary still has power. That primary's commits wait for the
-// recorded standby, and only an [DropStandby] ends the wait, which the standby's [Take] rules out. So once
-// the standby has stopped replicating, the former primary acknowledges nothing more.
+// recorded standby. Only a [DropStandby] ends the wait, and the standby's [Take] rules that out. So
+// once the standby has stopped replicating, the former primary acknowledges nothing more.
 
 // withUnfenced is the version that brought [StandbyDetached], and databases under [ProtectLease].
 const withUnfenced = 5

@@ -146,7 +146,8 @@ func (c Config) Async(g Group) []string {
 	return g.Database.Async
 }
 
-// Successors lists the other members of a node's protected groups, except asynchronous ones, in the order of the file.
+// Successors lists the other members of a node's protected groups in the file's order, except
+// asynchronous members.
 func (c Config) Successors(node string) []string {
 	return slices.DeleteFunc(c.members(), func(other string) bool {
 		return other == node || !slices.ContainsFunc(c.Groups, func(g Group) bool {

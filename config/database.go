@@ -22,7 +22,7 @@ type Database struct {
 	Kind string `mapstructure:"kind" required:"true" oneof:"mariadb mysql postgresql" hint:"write kind: mariadb, kind: mysql, or kind: postgresql"`
 	// AloneAfter is how long commits wait for a partner that doesn't answer: a duration, or never.
 	AloneAfter string `mapstructure:"alone_after" default:"5s" plain:"true" hint:"write a duration, such as 5s, or never, which blocks writes while there is no synchronous standby"`
-	// AloneAfterDuration and Never are AloneAfter, parsed.
+	// AloneAfterDuration and Never are the parsed value of AloneAfter.
 	AloneAfterDuration time.Duration `mapstructure:"-"`
 	Never              bool          `mapstructure:"-"`
 	// Async lists the members that never become the synchronous standby.

@@ -23,7 +23,7 @@ type Service struct {
 
 	StartTimeout time.Duration `mapstructure:"start_timeout" computed:"90s, or the unit's or agent's own" range:"100ms-2h"`
 	StopTimeout  time.Duration `mapstructure:"stop_timeout" computed:"90s, or the unit's or agent's own" range:"100ms-2h"`
-	// InspectTimeout limits one look at the item's state.
+	// InspectTimeout limits one check of the item's state.
 	InspectTimeout time.Duration `mapstructure:"-"`
 	Interval       time.Duration `mapstructure:"interval" computed:"2s (agent: 10s)" range:"100ms-1h"`
 	// Restarts is how often the holder restarts the item within ten minutes before it hands over.
@@ -152,7 +152,7 @@ func hasResourceClass(name string) bool {
 
 func validateService(rep *report.Report, g *Group, s *Service, path string) {
 	kinds := slices.DeleteFunc([]string{"unit", "mount", "agent"}, func(k string) bool { return !rep.Has(path + "." + k) })
-	inspect, interval, restarts := serviceInspectTimeout, serviceInterval, serviceRestarts
+	inspectTimeout, interval, restarts := serviceInspectTimeout, serviceInterval, serviceRestarts
 	switch {
 	case len(kinds) == 0 && !rep.HasError(path):
 		rep.Error(path, "has no unit, mount or agent", "add one; if these keys belong to the item above, remove the dash")
@@ -166,10 +166,10 @@ func validateService(rep *report.Report, g *Group, s *Service, path string) {
 		restarts = 0
 	case s.Agent != nil:
 		validateResourceAgent(rep, g.Name, s.Agent, path+".agent")
-		inspect, interval = resourceInspectTimeout, resourceInterval
+		inspectTimeout, interval = resourceInspectTimeout, resourceInterval
 	}
 	s.StartTimeout, s.StopTimeout = cmp.Or(s.StartTimeout, serviceTimeout), cmp.Or(s.StopTimeout, serviceTimeout)
-	s.InspectTimeout, s.Interval = inspect, cmp.Or(s.Interval, interval)
+	s.InspectTimeout, s.Interval = inspectTimeout, cmp.Or(s.Interval, interval)
 	if !rep.Has(path + ".restarts") {
 		s.Restarts = restarts
 	}

@@ -27,7 +27,7 @@ func TestStatusKnowsAGroupByItsFormerName(t *testing.T) {
 		c.start("db1")
 		c.await("db1 announces db", 3*takeover)
 		c.start("db2")
-		time.Sleep(2 * renewal)
+		time.Sleep(2 * interval)
 		s := c.status("db2")
 		g := s.Groups[0]
 		c.want("name", g.Name, "database")
@@ -55,7 +55,7 @@ func TestAGroupIsRenamedNodeByNode(t *testing.T) {
 		if err := c.stop("db1"); err != nil {
 			t.Fatal(err)
 		}
-		c.awaitFrom(from, "db2 binds database epoch 2", 2*renewal)
+		c.awaitFrom(from, "db2 binds database epoch 2", 2*interval)
 		c.start("db1")
 		time.Sleep(2 * takeover)
 		c.want("fences", c.tape.count("is cut off"), 0)
@@ -86,8 +86,8 @@ func TestAReloadAddsAnAddress(t *testing.T) {
 		c.alter = func(_ string, o *daemon.Options) { o.Groups[0].Unique = append(o.Groups[0].Unique, "10.0.0.101") }
 		from := c.now()
 		c.replace("db1")
-		recorded := c.awaitFrom(from, "ledger db1: assign 10.0.0.100 10.0.0.101 to db", 2*renewal)
-		c.awaitFrom(recorded, "db1 announces db", 2*renewal)
+		recorded := c.awaitFrom(from, "ledger db1: assign 10.0.0.100 10.0.0.101 to db", 2*interval)
+		c.awaitFrom(recorded, "db1 announces db", 2*interval)
 		c.want("epoch", c.db("db1").Epoch, uint64(1))
 		c.want("reason", c.db("db1").Reason, "holding")
 		c.want("times that it came up", len(c.machine["db1"].kernel.history()), 1)

@@ -10,7 +10,7 @@ func TestAHolderWithoutPowerIsReplacedWhenItsSilenceWasWatched(t *testing.T) {
 		c.held()
 		c.kill("db1")
 		c.machine["db1"].bmc.set((*bmc).goesOff)
-		time.Sleep(renewal)
+		time.Sleep(interval)
 		lastRenewal := c.now() - time.Duration(c.status("db2").Nodes[0].RenewalAgeMS)*time.Millisecond
 		silence := c.await("db2 binds db", 2*takeover) - lastRenewal
 		if silence < takeover || silence > takeover+200*time.Millisecond {

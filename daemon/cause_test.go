@@ -224,7 +224,7 @@ func TestAnOutageWhoseFenceFailsIsListedOnTheArbiter(t *testing.T) {
 			}
 			c.want("outage", all[0].Text(), "went down on db1, still down: db1 stopped responding; 6 attempts failed "+
 				"(the last on db2: fencing of db1 failed: no fence device is configured for db1)")
-			c.about("its beginning", crashed.Sub(all[0].Since).Milliseconds(), renewal/2, renewal/2+commits)
+			c.about("its beginning", crashed.Sub(all[0].Since).Milliseconds(), interval/2, interval/2+commits)
 		}
 	})
 }

@@ -101,8 +101,7 @@ func (j *journal) about(text string) (out []string) {
 
 var theConflict = []api.AddressConflict{{Address: "10.0.0.100", Interface: "eth0", MAC: "02:00:00:00:00:99"}}
 
-// An old server has the address still when the cluster is started for the first time. An operator
-// decides.
+// An old server still has the address when the cluster first starts. An operator decides.
 func TestAddressConflictAtTheFirstClaim(t *testing.T) {
 	story(t, func(t *testing.T, c *cluster) {
 		link, log := neighbourhood(c)
@@ -159,7 +158,7 @@ func TestNoAddressConflictAtTheFirstClaim(t *testing.T) {
 	}
 }
 
-// Forged answers come without end, and a link takes no question: neither delays a failover.
+// Endless forged answers delay no failover, and neither does a link on which no probe can be sent.
 func TestAddressConflictDelaysNoFailover(t *testing.T) {
 	for name, stuck := range map[string]bool{"forged answers": false, "a link that is stuck": true} {
 		t.Run(name, func(t *testing.T) {
@@ -186,8 +185,8 @@ func TestAddressConflictDelaysNoFailover(t *testing.T) {
 	}
 }
 
-// A machine gets the address by mistake while a node holds it. The holder stays, says so, and says
-// when it is over.
+// A host gets the address by mistake while a node holds it. The holder stays, and reports the
+// conflict and its end.
 func TestAddressConflictWhileHolding(t *testing.T) {
 	for _, protection := range []arbiter.Protection{arbiter.ProtectVRRP, arbiter.ProtectLease} {
 		t.Run(string(protection), func(t *testing.T) {

@@ -61,12 +61,12 @@ func TestAnOriginalNoticesItsCopy(t *testing.T) {
 				select {
 				case <-end:
 					return
-				case <-time.After(renewal):
+				case <-time.After(interval):
 					_, _ = c.ledger.apply(arbiter.Renew{Boot: arbiter.Boot{Node: "db1", Kernel: "boot-1", Incarnation: "i-db1"}})
 				}
 			}
 		}()
-		c.awaitFrom(began, "db1 unbinds db", 10*renewal)
+		c.awaitFrom(began, "db1 unbinds db", 10*interval)
 		close(end)
 		c.await("db1 has no power", 2*takeover)
 		c.await("db2 binds db epoch 2", takeover)
@@ -83,7 +83,7 @@ func TestABusyNodeIsNoCopy(t *testing.T) {
 		c.protection = arbiter.ProtectLease
 		c.alter = func(_ string, o *daemon.Options) {
 			for i := range o.Groups {
-				o.Groups[i].StartDelay = takeover + time.Duration(i)*renewal/4
+				o.Groups[i].StartDelay = takeover + time.Duration(i)*interval/4
 			}
 		}
 		c.start("db1", "db2")
@@ -154,7 +154,7 @@ func TestAllMachinesComeBack(t *testing.T) {
 // peer takes the silent machine for dead.
 func TestANodeIsNotShotWhileItsNextDaemonBegins(t *testing.T) {
 	story(t, func(t *testing.T, c *cluster) {
-		c.runIDs(map[string]string{"db1": "i1.7", "db2": "i1.8"}, "db1", "db2")
+		c.setIncarnations(map[string]string{"db1": "i1.7", "db2": "i1.8"}, "db1", "db2")
 		c.hook = func(_ context.Context, _, stage string, _ hook.Facts) error {
 			if stage == "promote" {
 				time.Sleep(time.Second)
@@ -163,12 +163,12 @@ func TestANodeIsNotShotWhileItsNextDaemonBegins(t *testing.T) {
 		}
 		c.start("db1", "db2")
 		c.await("db1 promote db", 3*takeover)
-		time.Sleep(renewal)
+		time.Sleep(interval)
 		c.kill("db1")
 		time.Sleep(ttl / 2)
 		from := c.now()
 		c.start("db1")
-		c.awaitFrom(from, "ledger db1: release db", renewal)
+		c.awaitFrom(from, "ledger db1: release db", interval)
 		c.isHeld(from)
 		c.want("shots", c.tape.count("db2 shoots"), 0)
 	})

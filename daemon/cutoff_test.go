@@ -15,7 +15,7 @@ func TestAFencerThatIsCutOffShootsNobodyWhoCameBack(t *testing.T) {
 		c.cutOff(c.machine["db1"])
 		c.await("ledger db2: intent", 2*takeover)
 		c.start("db1")
-		time.Sleep(takeover - renewal/5)
+		time.Sleep(takeover - interval/5)
 		c.machine["db2"].running.replica.set(silent)
 		c.await("ledger db1: register db1/boot-2", takeover)
 		c.machine["db1"].bmc.set(func(b *bmc) { b.takes = 10 * time.Millisecond }) // the reading under way takes as long as it does

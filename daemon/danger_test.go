@@ -90,7 +90,7 @@ func TestWhatHappensIsCounted(t *testing.T) {
 		}
 		c.held()
 		c.awaitFrom(0, "counted promote of db ok after 30ms", c.now())
-		c.await("counted a beat agreed after 5ms", renewal)
+		c.await("counted a beat agreed after 5ms", interval)
 		c.machine["db1"].running.replica.set(silent)
 		c.await("counted a beat lost after 750ms", ttl)
 		c.kill("db1")

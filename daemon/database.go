@@ -26,15 +26,17 @@ import (
 
 // databaseState is what the loop remembers of a group's database.
 type databaseState struct {
-	proof         proof.Watch     // kept on every node, even without a keeper
-	addresses     string          // see [rundir.Leftover]
-	incarnation   string          // of the server, as the machine knows it
-	missed        bool            // the marker [rundir.Missed] exists
-	wait          *string         // that of [rundir.Wait]; nil until this process has written or removed it
-	tracker       problem.Tracker // of this node's own server
-	wanted        string          // the standby that a switchover on this node waits for
-	checkRequest  uint64          // grows when a planned move on this node needs the servers checked
-	awaitsStandby bool            // the standby began with a standby, so the node serves until it can hand over
+	proof        proof.Watch     // kept on every node, even without a keeper
+	addresses    string          // see [rundir.Leftover]
+	incarnation  string          // of the server, as the machine knows it
+	missed       bool            // the marker [rundir.Missed] exists
+	wait         *string         // that of [rundir.Wait]; nil until this process has written or removed it
+	tracker      problem.Tracker // of this node's own server
+	wanted       string          // the standby that a switchover on this node waits for
+	checkRequest uint64          // grows when a planned move on this node needs the servers checked
+	// awaitsStandby is set if the database had a standby, or a nominee, while this node was out of
+	// service. The node then serves until it can hand over.
+	awaitsStandby bool
 }
 
 // wantedSuffix marks the line of a node's server report that asks for a standby, in place of an

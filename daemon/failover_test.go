@@ -130,7 +130,7 @@ func TestABlockedFailoverKeepsItsStartAndCause(t *testing.T) {
 				up := c.await("db2 binds db", time.Minute)
 				got := c.lastChange("db2", 2)
 				if c.want("at least", got.Partial, name == "a reboot"); !got.Partial {
-					c.about("down", got.DownMS, up-crashed, renewal+commits)
+					c.about("down", got.DownMS, up-crashed, interval+commits)
 					c.about("wait", got.WaitMS, takeover, commits)
 				}
 				c.want("cause", got.Why, "db1 stopped responding")

@@ -27,7 +27,7 @@ type failsafe struct {
 
 	// This is its own state.
 	logged         claim.FailsafeView
-	loggedRenewals map[string]uint64 // by holder: the last beat before its newest hold
+	loggedRenewals map[string]uint64 // by holder: its count of renewals when failsafe mode last began
 }
 
 // successorsOf names the other members that may take this node's protected groups, unless failsafe is off.

@@ -29,11 +29,11 @@ func TestDeadlineInTheFileIsNeverNearWhileTheLeaseIsRenewed(t *testing.T) {
 				t.Fatalf("%s, %v", b, err)
 			}
 			written[f.Clock] = true
-			if left := time.Duration(f.Clock) - c.clock(); left < ttl/2-renewal {
+			if left := time.Duration(f.Clock) - c.clock(); left < ttl/2-interval {
 				t.Fatalf("%v left", left)
 			}
 		}
-		if renewals := int(10 * time.Second / renewal); len(written) > renewals/2+2 || len(written) < renewals/3 {
+		if renewals := int(10 * time.Second / interval); len(written) > renewals/2+2 || len(written) < renewals/3 {
 			t.Errorf("written %d times in %d beats", len(written), renewals)
 		}
 	})
@@ -47,7 +47,7 @@ func TestFilesTellWhenTheLedgerHasANewVersion(t *testing.T) {
 		c.ledger.mu.Lock()
 		c.ledger.rec.Version = arbiter.Version + 1
 		c.ledger.mu.Unlock()
-		synctest.Sleep(2 * renewal)
+		synctest.Sleep(2 * interval)
 		for name, m := range c.machine {
 			c.want("version that the file on "+name+" has", rundir.Groups(m.dir)[0].Ledger, arbiter.Version+1)
 		}

@@ -13,14 +13,14 @@ import (
 	"github.com/solevip/solevip/daemon/hook"
 )
 
-// runIDs has the nodes' incarnations be these, made in a network namespace each. A node that is in
-// alone knows that no former daemon runs there.
-func (c *cluster) runIDs(incarnations map[string]string, alone ...string) {
+// setIncarnations gives the nodes these incarnations, each made in a network namespace. A node that
+// is listed in exclusive knows that no former daemon runs there.
+func (c *cluster) setIncarnations(incarnations map[string]string, exclusive ...string) {
 	c.alter = func(node string, o *daemon.Options) {
 		if i := incarnations[node]; i != "" {
 			o.Boot.Incarnation = i
 		}
-		for _, name := range alone {
+		for _, name := range exclusive {
 			o.Exclusive = o.Exclusive || name == node
 		}
 	}
@@ -31,7 +31,7 @@ func (c *cluster) runIDs(incarnations map[string]string, alone ...string) {
 func (c *cluster) heldByFormer(next string, db2 bool) (began time.Duration) {
 	c.t.Helper()
 	first := map[string]string{"db1": "i1.7", "db2": "i1.8"}
-	c.runIDs(first, "db1", "db2")
+	c.setIncarnations(first, "db1", "db2")
 	c.held()
 	if !db2 {
 		if err := c.stop("db2"); err != nil {
@@ -78,14 +78,14 @@ func TestANodeThatLostItsStateDirectoryGivesItsGroupBack(t *testing.T) {
 // Its state directory says that the former daemon is gone. What that one had up is silent by the end of its lease.
 func TestAContainerThatIsMadeAnewGivesItsGroupBack(t *testing.T) {
 	story(t, func(t *testing.T, c *cluster) {
-		runIDs := map[string]string{"db1": "i1.7.d1", "db2": "i1.8.d2"}
-		c.runIDs(runIDs, "db1", "db2")
+		incarnations := map[string]string{"db1": "i1.7.d1", "db2": "i1.8.d2"}
+		c.setIncarnations(incarnations, "db1", "db2")
 		c.start("db1")
 		c.await("db1 announces db", 3*takeover)
 		for i := range 3 {
 			c.kill("db1")
 			from := c.now()
-			runIDs["db1"] = fmt.Sprintf("i%d.%d.d1", i+2, i+9)
+			incarnations["db1"] = fmt.Sprintf("i%d.%d.d1", i+2, i+9)
 			c.start("db1")
 			demoted := c.awaitFrom(from, "db1 demote db", 2*takeover)
 			if demoted < from+ttl {
@@ -99,12 +99,12 @@ func TestAContainerThatIsMadeAnewGivesItsGroupBack(t *testing.T) {
 // The machine is well, so a peer waits for the new daemon's word, also while the former one's lease lasts.
 func TestAMachineIsNotShotForAContainerThatIsMadeAnew(t *testing.T) {
 	story(t, func(t *testing.T, c *cluster) {
-		runIDs := map[string]string{"db1": "i1.7.d1", "db2": "i1.8.d2"}
-		c.runIDs(runIDs, "db1", "db2")
+		incarnations := map[string]string{"db1": "i1.7.d1", "db2": "i1.8.d2"}
+		c.setIncarnations(incarnations, "db1", "db2")
 		c.held()
 		for i := range 3 { // it dies once more before it can answer
 			c.kill("db1")
-			runIDs["db1"] = fmt.Sprintf("i%d.%d.d1", i+2, i+9)
+			incarnations["db1"] = fmt.Sprintf("i%d.%d.d1", i+2, i+9)
 			c.start("db1")
 			time.Sleep(ttl / 2)
 		}
@@ -123,12 +123,12 @@ func TestAMachineIsNotShotForAContainerThatIsMadeAnew(t *testing.T) {
 func TestAPeerThatIsAboutToShootCallsThatOff(t *testing.T) {
 	story(t, func(t *testing.T, c *cluster) {
 		c.hook = func(context.Context, string, string, hook.Facts) error { time.Sleep(time.Second); return nil }
-		runIDs := map[string]string{"db1": "i1.7", "db2": "i1.8"}
-		c.runIDs(runIDs, "db1", "db2")
+		incarnations := map[string]string{"db1": "i1.7", "db2": "i1.8"}
+		c.setIncarnations(incarnations, "db1", "db2")
 		c.held()
 		c.machine["db1"].bmc.set(func(b *bmc) { b.takes = 2 * time.Second })
 		c.kill("db1")
-		runIDs["db1"] = "i2.7"
+		incarnations["db1"] = "i2.7"
 		at := c.await("ledger db2: intent of db2", 2*takeover)
 		c.start("db1")
 		c.awaitFrom(at, "db2 announces db", 10*time.Second)

@@ -28,7 +28,7 @@ func TestAHookThatFailsOnceCostsNoMachine(t *testing.T) {
 		if _, err := c.ledger.apply(arbiter.Move{Node: "arb", Group: "db", Epoch: 1, To: "db2"}); err != nil {
 			t.Fatal(err)
 		}
-		c.await("db2 binds db epoch 2", claim.DemotePause+renewal)
+		c.await("db2 binds db epoch 2", claim.DemotePause+interval)
 		c.want("shots", c.tape.count("db2 shoots db1"), 0)
 		c.want("holder of the other group", c.ledger.record().Groups["web"].Holder.Node, "db1")
 	})

@@ -42,7 +42,7 @@ func TestGroupIsNotHeldWhileItsHolderPromotes(t *testing.T) {
 		c.want("reason", c.db("db2").Reason, "db1 is taking over the group")
 		c.want("warnings of adverts that are not heard", len(c.status("db2").Warnings), 0)
 		c.await("db1 announces db", time.Minute)
-		time.Sleep(renewal / 2) // the news don't wait for the next beat
+		time.Sleep(interval / 2) // the news don't wait for the next beat
 		c.want("when it is up", c.seen(), "db1 true 0, db1 true 0")
 	})
 }
@@ -58,7 +58,7 @@ func TestGroupIsNotHeldWhileItsFormerHolderDemotes(t *testing.T) {
 		r.set(silent)
 		c.await("db1 demote db", 2*ttl)
 		r.set(reachable)
-		time.Sleep(2 * renewal)
+		time.Sleep(2 * interval)
 		c.want("while it demotes", c.seen(), "db1 false 2, db1 false 2")
 	})
 }
@@ -71,7 +71,7 @@ func TestGroupIsNotHeldByAHolderThatIsSilent(t *testing.T) {
 		}
 		c.kill("db1")
 		c.want("at first", c.db("db2").Held, true)
-		time.Sleep(takeover + renewal)
+		time.Sleep(takeover + interval)
 		c.want("after its time", c.db("db2").Held, false)
 		c.want("by the ledger", c.db("db2").Holder, "db1")
 	})
@@ -94,9 +94,9 @@ func TestARestartedDaemonGoesOnHoldingForOthers(t *testing.T) {
 	story(t, func(t *testing.T, c *cluster) {
 		c.held()
 		c.kill("db1")
-		time.Sleep(renewal)
+		time.Sleep(interval)
 		c.start("db1")
-		time.Sleep(renewal / 2)
+		time.Sleep(interval / 2)
 		c.want("right after it registered", c.seen(), "db1 true 0, db1 true 0")
 	})
 }

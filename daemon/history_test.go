@@ -77,7 +77,7 @@ func TestHistoryOfACrash(t *testing.T) {
 		got := c.lastChange("db2", 2)
 		c.want("change", fmt.Sprintln(got.Cause(), got.Evidence, got.Partial), "db1 stopped responding power-off-verified false\n")
 		c.about("wait", got.WaitMS, takeover, commits)
-		c.about("down", got.DownMS, up-crashed+renewal/2, renewal/2+commits)
+		c.about("down", got.DownMS, up-crashed+interval/2, interval/2+commits)
 		c.want("the fence took the device's time", got.FenceMS >= 800, true)
 	})
 }

@@ -162,8 +162,8 @@ func TestADaemonDoesNotLeaveWithoutALease(t *testing.T) {
 		c.unplanned = true
 		c.held()
 		c.machine["db1"].running.replica.set(silent)
-		time.Sleep(renewal)
-		if err := c.leave("db1", renewal, "db"); err == nil ||
+		time.Sleep(interval)
+		if err := c.leave("db1", interval, "db"); err == nil ||
 			!strings.Contains(err.Error(), "the lease of db has only") {
 			t.Errorf("%v", err)
 		}

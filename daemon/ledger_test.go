@@ -33,7 +33,7 @@ func (l *ledger) apply(c arbiter.Command) (arbiter.Record, error) {
 	defer l.mu.Unlock()
 	next, err := arbiter.Apply(l.rec, c)
 	// The tape has a command before any daemon can act on it.
-	if _, renewal := c.(arbiter.Renew); !renewal {
+	if _, isRenewal := c.(arbiter.Renew); !isRenewal {
 		l.tape.add("ledger %s: %v", c.Actor(), strings.Join(strings.Fields(fmt.Sprintf("%v %v", c, err)), " "))
 	}
 	next.Index = l.rec.Index + 1

@@ -50,16 +50,16 @@ func TestANodeAnswersForWhatItsFileHasNoMore(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			demote := script(t)
 			story(t, func(t *testing.T, c *cluster) {
-				runID, groups := "i1.7.d1", 1
+				incarnation, groups := "i1.7.d1", 1
 				c.alter = func(node string, o *daemon.Options) {
 					o.Exclusive, o.Boot.Incarnation, o.Groups[0].Demote.Path = true, "i1.8.d2", demote
 					if node == "db1" {
-						o.Boot.Incarnation, o.Groups = runID, o.Groups[:groups]
+						o.Boot.Incarnation, o.Groups = incarnation, o.Groups[:groups]
 					}
 				}
 				c.held()
 				c.kill("db1")
-				runID, groups = next, 0
+				incarnation, groups = next, 0
 				from := c.now()
 				c.start("db1")
 				c.awaitFrom(from, "db1 demote db epoch 1", 2*takeover)
@@ -78,16 +78,16 @@ func TestWhatIsToBeGivenBackIsNotForgotten(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			demote := script(t)
 			story(t, func(t *testing.T, c *cluster) {
-				runID, groups := "i1.7.d1", 1
+				incarnation, groups := "i1.7.d1", 1
 				c.alter = func(node string, o *daemon.Options) {
 					o.Exclusive, o.Boot.Incarnation, o.Groups[0].Demote.Path = true, "i1.8.d2", demote
 					if node == "db1" {
-						o.Boot.Incarnation, o.Groups = runID, o.Groups[:groups]
+						o.Boot.Incarnation, o.Groups = incarnation, o.Groups[:groups]
 					}
 				}
 				c.held()
 				c.kill("db1")
-				runID, groups = next, 0
+				incarnation, groups = next, 0
 				c.start("db1")
 				if name == "no ledger" {
 					c.machine["db1"].running.replica.set(silent)
@@ -132,8 +132,8 @@ func TestANodeGivesBackWhatWasMergedIntoAPeersGroup(t *testing.T) {
 		from := c.now()
 		c.start("db1")
 		released := c.awaitFrom(from, "ledger db1: release db", takeover)
-		c.awaitFrom(released, "ledger db2: assign 10.0.0.100 10.0.0.101 to web", 2*renewal)
-		time.Sleep(renewal)
+		c.awaitFrom(released, "ledger db2: assign 10.0.0.100 10.0.0.101 to web", 2*interval)
+		time.Sleep(interval)
 		c.want("reason", c.db("db2").Reason, "holding")
 		c.want("groups on db1", len(c.status("db1").Groups), 1)
 	})

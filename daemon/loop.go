@@ -56,7 +56,7 @@ type eventLoop struct {
 	drains    *operator.Drains
 
 	// This is its own state.
-	outOfService string // why this node is on standby, by the last delivered record
+	outOfService string // why this node is out of service, by the last delivered record
 	dangers      alert.DangerLog
 	stopBy       time.Duration // when a stop gives up waiting
 	extraStop    time.Duration // the sum of the services' extra time that stopBy allows for

@@ -47,7 +47,7 @@ func TestChangesOfTheCluster(t *testing.T) {
 			}
 			c.members = v
 			c.start("db2")
-			time.Sleep(renewal) // it has seen the ledger
+			time.Sleep(interval) // it has seen the ledger
 			request := api.ClusterRequest{Do: do, Node: node, Confirmed: true}
 			return c.machine["db2"].running.ChangeCluster(t.Context(), request)
 		}

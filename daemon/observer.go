@@ -11,7 +11,7 @@ import (
 // Observer counts what a status doesn't show: what happened, how often, and how long it took. Its
 // methods are called by several goroutines, also by the loop, so they must not block.
 type Observer interface {
-	// Renewal was agreed, refused or lost.
+	// Renewal reports that a lease renewal was agreed, refused or lost.
 	Renewal(outcome string, took time.Duration)
 	// Hook ended: ok or failed.
 	Hook(group, stage, outcome string, took time.Duration)
@@ -19,7 +19,7 @@ type Observer interface {
 	Fence(target, method, outcome string, took time.Duration)
 }
 
-// The outcomes of a beat.
+// The outcomes of a renewal.
 const (
 	RenewalAgreed  = "agreed"
 	RenewalRefused = "refused"

@@ -41,7 +41,7 @@ func TestANodeOutOfServiceHandsOverAndTakesNothing(t *testing.T) {
 	})
 }
 
-// Commands that take a node away judge by this whether a peer would take over.
+// Commands that stop a node use this to judge whether a peer would take over.
 func TestOtherNodesSeeWhoIsIneligibleForAVRRPGroup(t *testing.T) {
 	story(t, func(t *testing.T, c *cluster) {
 		c.alter = func(node string, o *daemon.Options) {

@@ -140,7 +140,8 @@ type NextConfiguration interface {
 // ErrSameAccess says that a reload would not change how the node reaches its ledger.
 var ErrSameAccess = errors.New("the ledger's addresses and credentials are unchanged")
 
-// dependencies is what a node depends on, and what depends on it.
+// dependencies says whether this node depends on the ledger or on promises, and which holders
+// depend on its own promises.
 type dependencies struct {
 	record  arbiter.Record
 	quorum  bool

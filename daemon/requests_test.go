@@ -120,7 +120,7 @@ func TestSwitchoverThatTimesOutIsTakenBack(t *testing.T) {
 		c.held()
 		_, err := c.switchover("db2", "db2")
 		c.says(err, "not done after 19s", "being cancelled")
-		c.await("ledger db2: move", renewal)
+		c.await("ledger db2: move", interval)
 		if next := c.ledger.record().Groups["db"].Next; next != "" {
 			t.Errorf("it may still move to %s", next)
 		}
@@ -194,7 +194,7 @@ func TestConfirm(t *testing.T) {
 			if err := confirm(c, "db1"); err != nil {
 				t.Fatal(err)
 			}
-			c.await("db2 binds db epoch 2", renewal)
+			c.await("db2 binds db epoch 2", interval)
 			f := c.status("db2").Fences[0]
 			c.want("fence", f.Evidence+", "+f.Method+", "+f.Detail, "operator-attested, operator ann, saw it burn")
 			c.want("who said so, and why", f.Operator+", "+f.Reason, "ann, saw it burn")
@@ -503,7 +503,7 @@ func TestStatusSaysWhenItCannotTell(t *testing.T) {
 		c.want("exit code", c.status("db1").ExitCode(), api.ExitCantTell)
 		c.says(errors.New(strings.Join(c.status("db1").Warnings, "; ")), "cluster.insecure", "no leader is known")
 		c.machine["db1"].running.replica.set(reachable)
-		time.Sleep(renewal)
+		time.Sleep(interval)
 	})
 }
 
@@ -716,7 +716,7 @@ func (s *switchable) AwaitExit(context.Context) error { return errors.ErrUnsuppo
 func (s *switchable) TestDisks(context.Context) error { return nil }
 func (s *switchable) Drain(context.Context) error     { return nil }
 
-// acceptLoss says on db2 that a node has the data, or forgets the database.
+// acceptLoss asks db2 to choose a node as the primary, or with "" to forget the database.
 func (c *cluster) acceptLoss(to string) {
 	c.t.Helper()
 	if err := c.machine["db2"].running.AcceptLoss(c.t.Context(), api.AcceptLossRequest{Group: "db", To: to, Operator: "ann", Reason: "test"}); err != nil {

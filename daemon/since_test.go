@@ -38,7 +38,7 @@ func TestSinceWhenAGroupIsHeldOutlivesTheDaemons(t *testing.T) {
 		c.want("db1 is silent", c.status("db2").Nodes[0].Silent, true)
 		c.want("db2 is silent", c.status("db2").Nodes[1].Silent, false)
 		c.start("db1")
-		time.Sleep(renewal)
+		time.Sleep(interval)
 		c.wantSince("db1", shot, up)
 		c.want("db1 is silent", c.status("db2").Nodes[0].Silent, false)
 	})

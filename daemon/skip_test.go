@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// A backup skips the records that bring only beats. When it wakes, it must go by the newest one.
+// A backup skips the records that bring only renewals. When it wakes, it must go by the newest one.
 func TestABackupThatSkippedRenewalsKnowsThatTheHolderRenews(t *testing.T) {
 	story(t, func(t *testing.T, c *cluster) {
 		c.held()

@@ -25,7 +25,7 @@ func TestFirstClaim(t *testing.T) {
 		c.post = true
 		c.start("db1")
 		c.await("db1 announces db", 3*takeover)
-		time.Sleep(renewal)
+		time.Sleep(interval)
 		want := []string{
 			"db1 sweeps, keeps []", "ledger db1: register", "ledger db1: take", "db1 promote db epoch 1", "db1 binds db epoch 1", "db1 announces db",
 		}
@@ -101,14 +101,14 @@ func TestHolderWithoutLedgerIsDownByItsDeadline(t *testing.T) {
 				c.held()
 				until, lost := c.machine["db1"].kernel.end(), c.now()
 				c.machine["db1"].running.replica.set(w)
-				down := c.await("db1 unbinds db", ttl+renewal)
-				if permit := until - time.Hour; down > permit+renewal || down < permit-renewal {
+				down := c.await("db1 unbinds db", ttl+interval)
+				if permit := until - time.Hour; down > permit+interval || down < permit-interval {
 					t.Errorf("down at %v, the permit ended at about %v", down, permit)
 				}
-				if spans := c.machine["db1"].kernel.history(); spans[0].to < c.clock()-renewal {
+				if spans := c.machine["db1"].kernel.history(); spans[0].to < c.clock()-interval {
 					t.Errorf("down too early: %v", spans)
 				}
-				c.awaitFrom(down, "db1 demote db epoch 1", renewal)
+				c.awaitFrom(down, "db1 demote db epoch 1", interval)
 				time.Sleep(takeover)
 				c.machine["db1"].running.replica.set(reachable)
 				c.awaitFrom(lost, "ledger db1: release db by db1/boot-1.i-db1", 4*takeover)
@@ -124,7 +124,7 @@ func TestProposalThatNeverReturnsDoesNotDelayUnbind(t *testing.T) {
 		r.set(silent) // from now on every proposal hangs until its own time limit
 		time.Sleep(time.Millisecond)
 		end := c.machine["db1"].kernel.end()
-		c.await("db1 unbinds db", ttl+renewal)
+		c.await("db1 unbinds db", ttl+interval)
 		if late := c.clock() - end; late > 5*time.Millisecond {
 			t.Errorf("unbound %v after the permit's end", late)
 		}
@@ -139,7 +139,7 @@ func TestSlowFenceDoesNotDelayRenewals(t *testing.T) {
 		c.kill("db1")
 		c.await("db2 shoots db1", takeover+10*time.Second)
 		before := c.ledger.record().Nodes["db2"].Renewals
-		time.Sleep(4 * renewal)
+		time.Sleep(4 * interval)
 		if n := c.ledger.record().Nodes["db2"].Renewals - before; n < 3 {
 			t.Errorf("%d beats in the time of four, while the device was slow", n)
 		}
@@ -232,7 +232,7 @@ func TestRestartWithinTheLeaseKeepsTheAddresses(t *testing.T) {
 	story(t, func(t *testing.T, c *cluster) {
 		c.held()
 		c.kill("db1")
-		time.Sleep(renewal / 2)
+		time.Sleep(interval / 2)
 		from := c.now()
 		c.start("db1")
 		time.Sleep(2 * takeover)
@@ -271,7 +271,7 @@ func TestStaleFileInheritsNothing(t *testing.T) {
 		c.start("db1")
 		replica := c.machine["db1"].running.replica
 		replica.set(silent)
-		time.Sleep(renewal)
+		time.Sleep(interval)
 		c.want("role before it knows", c.db("db1").Role, "backup")
 		c.want("up before it knows", c.db("db1").Up, false)
 		replica.set(reachable)
@@ -335,7 +335,7 @@ func TestShutdownIsBoundedWithoutQuorum(t *testing.T) {
 		if err := c.stop("db1"); err != nil {
 			t.Fatal(err)
 		}
-		if took := c.now() - began; took > ttl+2*time.Second+renewal {
+		if took := c.now() - began; took > ttl+2*time.Second+interval {
 			t.Errorf("it took %v", took)
 		}
 		c.want("up", c.upOn("db1"), false)
@@ -345,7 +345,7 @@ func TestShutdownIsBoundedWithoutQuorum(t *testing.T) {
 // The demote hook hangs, so the daemon ends with the addresses up and must take them down itself,
 // after the last extension that it asked of a slow kernel.
 func TestBindThatEndsAfterTheStopDoesNotStay(t *testing.T) {
-	for offset := time.Duration(0); offset < renewal; offset += 100 * time.Millisecond {
+	for offset := time.Duration(0); offset < interval; offset += 100 * time.Millisecond {
 		t.Run(offset.String(), func(t *testing.T) {
 			story(t, func(t *testing.T, c *cluster) {
 				c.unplanned = true
@@ -378,7 +378,7 @@ func TestLeaseCountsFromBeforeItWasAskedFor(t *testing.T) {
 		if left, most := c.machine["db1"].kernel.end()-c.clock(), ttl-margin-delay; left > most {
 			t.Errorf("bound for %v, and %v are left of the lease", left, most)
 		}
-		time.Sleep(10 * renewal)
+		time.Sleep(10 * interval)
 		if left, most := c.machine["db1"].kernel.end()-c.clock(), ttl-margin-delay; left > most {
 			t.Errorf("extended to %v, and %v are left of the lease", left, most)
 		}

@@ -19,7 +19,7 @@ func TestAGroupIsNotMovedToANodeThatCanNotTakeIt(t *testing.T) {
 		services := checked(c, mysqld)
 		c.held()
 		services["db2"].set(errors.New("no server at 127.0.0.1:3306"))
-		time.Sleep(time.Second + renewal)
+		time.Sleep(time.Second + interval)
 		for _, on := range []string{"db1", "db2"} {
 			_, err := c.switchover(on, "db2")
 			c.says(err, "db2 can't take over db", "no server at 127.0.0.1:3306", "--force")
@@ -41,7 +41,7 @@ func TestAMoveByForceComesBackAtOnce(t *testing.T) {
 		services := checked(c, mysqld)
 		c.held()
 		services["db2"].set(errors.New("no server at 127.0.0.1:3306"))
-		time.Sleep(time.Second + renewal)
+		time.Sleep(time.Second + interval)
 		began := c.now()
 		_, err := c.machine["db1"].running.Switchover(t.Context(), api.SwitchoverRequest{Group: "db", To: "db2", Force: true})
 		c.says(err, "db2 did not take over db", "no server at 127.0.0.1:3306", "db1 holds the group now, at epoch 2")

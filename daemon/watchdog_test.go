@@ -207,14 +207,14 @@ func TestACutOffHolderIsResetAndReplaced(t *testing.T) {
 		cut := c.now()
 		reset := c.await("db1 is reset by its watchdog", ttl)
 		c.bury("db1")
-		if reset-cut < ttl-renewal-dogTime/2 {
+		if reset-cut < ttl-interval-dogTime/2 {
 			t.Errorf("reset %v after its last beat at best: an election would do that", reset-cut)
 		}
 		promoted := c.await("db2 promote db epoch 2", 3*takeover)
-		if least := cut - renewal + takeover + dogTime; promoted < least {
+		if least := cut - interval + takeover + dogTime; promoted < least {
 			t.Errorf("promoted at %v, before %v", promoted, least)
 		}
-		if most := cut + takeover + dogTime + 2*margin + renewal; promoted > most {
+		if most := cut + takeover + dogTime + 2*margin + interval; promoted > most {
 			t.Errorf("promoted at %v, long after %v", promoted, most)
 		}
 		c.awaitFrom(promoted, "db2 announces db", takeover)
@@ -223,7 +223,7 @@ func TestACutOffHolderIsResetAndReplaced(t *testing.T) {
 	})
 }
 
-// An election takes some beats, and nobody is reset for that.
+// Some renewals are lost during an election, and no watchdog resets a node for that.
 func TestLostRenewalsResetNobody(t *testing.T) {
 	story(t, func(t *testing.T, c *cluster) {
 		c.watched()
@@ -250,7 +250,7 @@ func TestAServiceThatDoesNotComeDownIsReset(t *testing.T) {
 		}
 		c.held()
 		from := c.now()
-		ctx, cancel := context.WithTimeout(t.Context(), renewal)
+		ctx, cancel := context.WithTimeout(t.Context(), interval)
 		defer cancel()
 		if _, err := c.machine["db1"].running.Switchover(ctx, api.SwitchoverRequest{Group: "db", To: "db2"}); err == nil {
 			t.Error("it moved")
@@ -315,7 +315,7 @@ func TestADeviceThatCannotBeArmedIsTold(t *testing.T) {
 		c.want("told", c.ledger.record().Nodes["db1"].Watchdog.Armed(), false)
 		c.machine["db1"].dog.set(func(d *dog) { d.fail = nil })
 		c.await("db1 arms its watchdog", 10*time.Second)
-		time.Sleep(renewal)
+		time.Sleep(interval)
 		c.want("told", c.ledger.record().Nodes["db1"].Watchdog.Proves(), true)
 	})
 }

@@ -25,8 +25,8 @@ const (
 // Lead is how long before a fence [ReadAhead] should be called.
 func (p *Plan) Lead() time.Duration { return p.budgets.Confirm + earlyReading }
 
-// SilentSince returns the shot with the number of its target's last beat. An early reading counts
-// only for a shot with the same boot and beat: the machine has given no sign of life since.
+// SilentSince returns the shot with its target's count of renewals. An early reading counts only
+// for a shot with the same boot and count, because the machine has given no sign of life since.
 func (s Shot) SilentSince(renewals uint64) Shot {
 	s.renewals = renewals
 	return s

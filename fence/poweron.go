@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// PowerOnResult is what came of giving a machine its power back.
+// PowerOnResult is the result of an attempt to power a machine on again.
 type PowerOnResult struct {
 	On     bool   // every device of the level was read on, or acknowledged with trust_ack
 	Method string // of the level
@@ -32,7 +32,8 @@ func canStart(d Device) error {
 	return nil
 }
 
-// CanPowerOn is nil when every device of the plan can switch on, whichever will prove the node off.
+// CanPowerOn returns nil if every device of the plan can power the node on. It checks all levels,
+// because any of them may be the one that powers it off.
 func (p *Plan) CanPowerOn() error {
 	var missing []error
 	for _, l := range p.levels {

@@ -317,7 +317,8 @@ func (r *runner) notOff(l level) string {
 	return strings.Join(names, " and ")
 }
 
-// proof says what was seen, and what was merely told.
+// proof describes the readings that confirmed the power-off, and names the devices that only
+// acknowledged the command.
 func (r *runner) proof(l level, sentAt time.Time) string {
 	text := fmt.Sprintf("off %v after the command: power status read twice, %v apart", since(sentAt), r.plan.budgets.Confirm)
 	for _, d := range l.devices {

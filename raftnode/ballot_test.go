@@ -45,8 +45,8 @@ func (c *cluster) copyDisk(name string) (putBack func()) {
 	}
 }
 
-// renewals has a node beat for a while, so that the log grows and the notes come into it.
-func (c *cluster) renewals(name string, until time.Duration) arbiter.Record {
+// renewFor renews a node's lease for a while, so that the log grows and the notes come into it.
+func (c *cluster) renewFor(name string, until time.Duration) arbiter.Record {
 	c.t.Helper()
 	var r arbiter.Record
 	for began := time.Now(); time.Since(began) < until; time.Sleep(c.ttl / 4) {
@@ -85,7 +85,7 @@ const mayBeACopy = "If arb runs on another machine as well, the machine that rep
 func TestAVoterThatForgotDoesNotVote(t *testing.T) {
 	pair(t, func(t *testing.T, c *cluster) {
 		putBack := c.copyDisk("arb")
-		seen := c.renewals("b", 5*time.Second)
+		seen := c.renewFor("b", 5*time.Second)
 		c.isolate("b")
 		held := c.propose(take(seen, "a"))
 		c.crash("a")
@@ -123,7 +123,7 @@ func TestAVoterThatForgotDoesNotVote(t *testing.T) {
 func TestAVoterThatForgotComesBackByItself(t *testing.T) {
 	pair(t, func(t *testing.T, c *cluster) {
 		putBack := c.copyDisk("arb")
-		c.renewals("b", 5*time.Second)
+		c.renewFor("b", 5*time.Second)
 		c.stop("arb")
 		putBack()
 		c.start("arb")
@@ -138,7 +138,7 @@ func TestAVoterThatForgotComesBackByItself(t *testing.T) {
 		}
 		c.crash(c.leaderOf("a", "b"))
 		c.startAllMissing()
-		c.renewals("a", time.Second)
+		c.renewFor("a", time.Second)
 	})
 }
 
@@ -161,10 +161,10 @@ func TestAClusterThatForgotAsAWholeGoesOn(t *testing.T) {
 			var last arbiter.Record
 			var putBack []func()
 			for _, name := range names {
-				last = c.renewals("a", 3*time.Second)
+				last = c.renewFor("a", 3*time.Second)
 				putBack = append(putBack, c.copyDisk(name))
 			}
-			c.renewals("b", 3*time.Second)
+			c.renewFor("b", 3*time.Second)
 			for i, name := range names {
 				c.stop(name)
 				putBack[i]()
@@ -189,7 +189,7 @@ func TestOneOfTwoVotersForgets(t *testing.T) {
 		c.startAll()
 		c.members("a", "b")
 		putBack := c.copyDisk("a")
-		last := c.renewals("b", 5*time.Second)
+		last := c.renewFor("b", 5*time.Second)
 		c.stop("a")
 		putBack()
 		c.startSettled()
@@ -207,18 +207,18 @@ func TestMarksThatAreTooHighCostNoQuorum(t *testing.T) {
 		for _, n := range c.nodes {
 			c.nodes["a"].marks.Raise(string(n.store.ID()), 1000)
 		}
-		c.renewals("a", 3*time.Second)
+		c.renewFor("a", 3*time.Second)
 		c.crash(c.leaderOf("b", "arb"))
 		c.startAllMissing()
-		c.renewals("a", 3*time.Second)
+		c.renewFor("a", 3*time.Second)
 	})
 }
 
-// A machine that is put back with its memory doesn't know that it forgot. Whoever asks for its vote
-// looks.
+// A machine that is restored with its memory doesn't know that it has lost entries. So the
+// candidate that asks for its vote checks that.
 func TestAVoteIsChecked(t *testing.T) {
 	pair(t, func(t *testing.T, c *cluster) {
-		c.renewals("a", 2*time.Second)
+		c.renewFor("a", 2*time.Second)
 		a, arb := c.nodes["a"], c.nodes["arb"].store.ID()
 		if had := a.marks.Of(arb); had == 0 || a.examiner.CheckVote(t.Context(), arb, 1) != nil {
 			t.Errorf("with the mark at %d the vote is worth %v", had, a.examiner.CheckVote(t.Context(), arb, 1))
@@ -235,7 +235,7 @@ func TestAVoteIsChecked(t *testing.T) {
 // and go on meanwhile.
 func TestNobodyIsSuspectedForWhatWasWrittenSince(t *testing.T) {
 	pair(t, func(t *testing.T, c *cluster) {
-		c.renewals("a", 2*time.Second)
+		c.renewFor("a", 2*time.Second)
 		for i := range 10 {
 			c.isolate("b")
 			c.isolate("arb")
@@ -289,7 +289,7 @@ func TestAVoteOfABusyMachineCounts(t *testing.T) {
 		c.startAll()
 		leader := c.leader()
 		c.propose(arbiter.Register{Boot: boot("a")})
-		c.renewals("a", 2*time.Second)
+		c.renewFor("a", 2*time.Second)
 		busy.Store(true)
 		c.crash(leader)
 		took := c.until("another leader", 20*time.Second, func() bool {

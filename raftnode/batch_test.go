@@ -81,11 +81,11 @@ func TestABatchActsInOneNameOrNotAtAll(t *testing.T) {
 
 func TestABatchTakesNothingWhileTheReplicasDiffer(t *testing.T) {
 	pair(t, func(t *testing.T, c *cluster) {
-		r := c.propose(take(c.renewals("a", time.Second), "a"))
+		r := c.propose(take(c.renewFor("a", time.Second), "a"))
 		c.crash("b")
 		c.spoil("arb")
 		c.until("the leader knows of it", 10*time.Second, func() bool {
-			c.renewals("a", time.Second)
+			c.renewFor("a", time.Second)
 			return c.nodes[c.leader()].replicas.Permits(arbiter.Take{}) != nil
 		})
 		leader := c.nodes[c.leader()]

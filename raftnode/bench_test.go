@@ -54,8 +54,8 @@ func BenchmarkPush(b *testing.B) {
 	}
 }
 
-// BenchmarkRenewalWithAddresses is a follower's beat, which brings it the whole record, with so many
-// addresses in it.
+// BenchmarkRenewalWithAddresses measures a follower's renewal, whose answer has the whole record,
+// for several numbers of addresses.
 func BenchmarkRenewalWithAddresses(b *testing.B) {
 	for _, n := range []int{1, 1000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {

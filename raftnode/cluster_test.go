@@ -90,7 +90,7 @@ func TestANodeMayOnlyProposeAsItself(t *testing.T) {
 }
 
 // The lease leaves ttl - ttl/4 - margin for a new leader, that is 4 heartbeats and some. A leader
-// that is cut off gives no sign: the beat under way to it must be sent again to the new one.
+// that is cut off gives no sign: the renewal under way to it must be sent again to the new one.
 func TestRenewalsGoOnWhenTheLeaderIsGone(t *testing.T) {
 	for name, end := range map[string]func(*cluster, string){"crashed": (*cluster).crash, "cut off": (*cluster).isolate} {
 		t.Run(name, func(t *testing.T) {

@@ -29,7 +29,7 @@ func TestADamagedSnapshotSaysWhatToDoUnlessTheLogMakesUpForIt(t *testing.T) {
 				config := r.ReloadableConfig()
 				config.TrailingLogs = row.trailing
 				for range disk.KeepSnapshots {
-					c.renewals("a", time.Second)
+					c.renewFor("a", time.Second)
 					if err := errors.Join(r.ReloadConfig(config), r.Snapshot().Error()); err != nil {
 						t.Fatal(err)
 					}

@@ -78,8 +78,8 @@ func (s *stage) renew() (stop func()) {
 	return func() { cancel(); wg.Wait() }
 }
 
-// renewalsGoOn expects two leases' worth of beats from now on, and that none so far took longer than
-// limit.
+// renewalsGoOn expects two leases' worth of renewals from now on, and that none so far took longer
+// than limit.
 func (s *stage) renewalsGoOn(limit time.Duration) {
 	s.t.Helper()
 	want := s.renewalsAgreed.Load() + 8

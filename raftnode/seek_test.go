@@ -229,7 +229,7 @@ func (f *far) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// Beats take so long that the leader is sought, and a relay answers too. It is slower still, and a
+// Renewals take so long that the leader is sought, and a relay answers too. It is slower still, and a
 // change of route would end the beat that is under way.
 func TestASlowNetworkIsNoReasonForARelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -107,10 +107,10 @@ func TestAnAppendAfterASnapshotCanBeRepeated(t *testing.T) {
 		leader, away := c.leader(), c.follower()
 		c.members(leader)
 		c.crash(away)
-		c.renewals(leader, c.ttl)
+		c.renewFor(leader, c.ttl)
 		snapshotNow(t, c.nodes[leader])
 		next := c.nodes[leader].state.Raft().LastIndex() + 1
-		c.renewals(leader, c.ttl)
+		c.renewFor(leader, c.ttl)
 		c.tuneup = func(o *Options) {
 			o.disk = func(s storage) storage {
 				return tap{s, func(l *raft.Log) {

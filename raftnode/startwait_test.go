@@ -29,11 +29,11 @@ func TestATakeWaitsOutALeaseOnlyAfterAStartWithoutAllVoters(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			pair(t, func(t *testing.T, c *cluster) {
-				r := c.renewals("a", 5*time.Second)
+				r := c.renewFor("a", 5*time.Second)
 				c.propose(arbiter.Register{Boot: boot("a"), Seen: r.Nodes["a"].Renewals, TTLMS: 20_000})
 				row.event(c)
 				began := time.Now()
-				r = c.renewals("b", 3*c.ttl) // renewals don't wait, and leadership settles
+				r = c.renewFor("b", 3*c.ttl) // renewals don't wait, and leadership settles
 				_, err := c.try(take(r, "b"), c.ttl/4)
 				if errors.Is(err, arbiter.ErrNotProposed) != row.waits || !c.nodes["b"].Status().Quorum {
 					t.Fatalf("take: %v, with %+v", err, c.nodes["b"].Status())

@@ -89,11 +89,11 @@ func TestExtensionLosesNothing(t *testing.T) {
 					next := s.bind(k, "db", lifetime).Until()
 					until, timely = next, timely && s.now() < until-mostSlack-guard.Jitter
 				}
-				renewal := time.NewTicker(100 * time.Millisecond)
-				defer renewal.Stop()
+				ticker := time.NewTicker(100 * time.Millisecond)
+				defer ticker.Stop()
 				for sent := 0; timely && (s.now() < from+2*lifetime || sent < 500); _, sent = p.lost(from, s.now()) {
 					renew(lifetime)
-					<-renewal.C
+					<-ticker.C
 				}
 				renew(time.Minute)
 				if k.timing.lateness > 0 {

@@ -184,8 +184,8 @@ func (s *stage) tryKernel(change ...func(*Options)) (k *Kernel, err error) {
 // shared opens the kernel as it must be on Linux before 6.9: without owning its tables.
 func shared(o *Options) { o.shared = true }
 
-// permit is a real one, for a life counted from now: only the rule makes permits, so a machine of an
-// unprotected group is asked.
+// permit returns a real permit that lasts for lifetime from now. Only the rule makes permits, so it
+// asks the machine of an unprotected group.
 func (s *stage) permit(group string, lifetime time.Duration) claim.Permit {
 	return permitFrom(s.t, group, s.now(), lifetime)
 }
@@ -226,7 +226,7 @@ func (s *stage) usedUp(until time.Duration, err error) bool {
 }
 
 // inTime plays a scene that must show something before a short permit ends. If a stall prevents
-// that, play returns an error and gets a longer life. A failure that play reports to t stands.
+// that, play returns an error and gets a longer lifetime. A failure that play reports to t stands.
 func inTime(t *testing.T, lifetime time.Duration, play func(lifetime time.Duration) error) {
 	t.Helper()
 	for longest := lifetime + 6*time.Second; !t.Failed(); lifetime += 2 * time.Second {

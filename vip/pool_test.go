@@ -26,7 +26,7 @@ func twoCrowds(o *Options) {
 	o.Addresses = map[string][]Address{"db": all[:few:few], "a": all[few : few+many], "b": all[few+many:]}
 }
 
-// bindAll binds groups until the same instant, as a beat does.
+// bindAll binds groups until the same instant, as a renewal does.
 func (s *stage) bindAll(k *Kernel, lifetime time.Duration, groups ...string) (until time.Duration) {
 	s.t.Helper()
 	until, err := s.tryBindAll(k, lifetime, groups...)

@@ -168,7 +168,7 @@ func TestWaysAreAdopted(t *testing.T) {
 	}
 }
 
-func TestReconcileFixesWays(t *testing.T) {
+func TestReconcileFixesRoutesAndRules(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	for _, tt := range []struct {

@@ -73,7 +73,7 @@ func Plan(s api.Status, c Change, waited time.Duration) []Move {
 const (
 	vrrp = "vrrp"
 	// patience is how long a node may be unheard before it counts as silent, however long the ttl is.
-	// Beats are 15 s apart at most.
+	// Renewals are 15 s apart at most.
 	patience = 20 * time.Second
 )
 

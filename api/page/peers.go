@@ -41,8 +41,8 @@ func checkedBy(s api.Status, node string, result bool) []string {
 	return out
 }
 
-// ineligible says which groups the nodes can't take. That is no task while another member can: with some
-// health checks it is the normal state of a backup.
+// ineligible says which groups each node can't take. That needs no action while another member can
+// take them: with some health checks, it is the normal state of a backup.
 func ineligible(s api.Status) []string {
 	var out []string
 	for _, n := range s.Nodes {

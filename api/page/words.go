@@ -78,7 +78,7 @@ func span(d time.Duration) string {
 	return fmt.Sprintf("%d days", d/(24*time.Hour))
 }
 
-// renewalAge is how long ago a node's beat was seen.
+// renewalAge says how long ago a node was seen to renew its lease.
 func renewalAge(ms int64) string {
 	switch d := time.Duration(ms) * time.Millisecond; {
 	case ms < 0:

@@ -75,7 +75,7 @@ type Group struct {
 	Held                  bool            // the holder has the addresses up
 	Fencer                string          // who is fencing the suspect
 	FormerBoot            bool            // the suspect's node has booted since
-	AwaitsSuccessor       bool            // and another member frees the group when that lease is over
+	AwaitsSuccessor       bool            // a successor frees the group when that lease is over
 	Blocked               problem.Problem // why the suspect can't be proved harmless
 	// Broken is why clients get no service, though the addresses may be up: the database takes no
 	// writes, say.
@@ -102,7 +102,7 @@ type Services struct {
 type Member struct {
 	Name        string
 	OtherFile   bool            // it is not a member of the group in its own configuration
-	NoSuccessor problem.Problem // the holder asks it for no promise, so it may not take over
+	NoSuccessor problem.Problem // why it isn't the holder's successor, and may not take over
 	Data        Cause           // why its copy of the data may not be opened
 	Doubt       Cause           // why a take-over would not serve all clients; the verdict's own causes come first
 	Unready     problem.Problem // its own report that a takeover would fail; see [problem.BarsTakeover]

@@ -10,12 +10,12 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// AddressConflict is a machine outside of the cluster that says on the link that it has one of the group's
-// addresses. It may be the old server that was never switched off, or one that got the address by
+// AddressConflict is a host outside the cluster that claims one of the group's addresses on the
+// link. It may be an old server that was never switched off, or a host that got the address by
 // mistake.
 type AddressConflict struct {
 	Address   string // as a permit calls it
-	Interface string // of this machine, by which the stranger was heard
+	Interface string // of this node, on which the other host was heard
 	MAC       string
 }
 
@@ -27,8 +27,8 @@ func (s AddressConflict) String() string {
 // [Answered]; usually there is none.
 type Ask struct{ Group string }
 
-// Defend announces the addresses once more, because a stranger may have led neighbours astray (RFC
-// 5227 section 2.4).
+// Defend announces the addresses once more, because a conflicting host may have misled the
+// neighbours (RFC 5227 section 2.4).
 type Defend struct{ Group string }
 
 func (Ask) action()    {}
@@ -37,46 +37,47 @@ func (Defend) action() {}
 func (a Ask) String() string    { return "ask the link who has " + a.Group }
 func (a Defend) String() string { return "announce again: another host has " + a.Group }
 
-// Answered says that a stranger was heard.
+// Answered says that another host has claimed one of the addresses.
 type Answered struct{ AddressConflict }
 
-// Insisted is an operator's decision to claim the group although a stranger has its addresses. It
-// counts until an instant.
+// Insisted is an operator's decision to claim the group despite an address conflict. It counts
+// until an instant.
 type Insisted struct{ Until time.Duration }
 
 func (Answered) event() {}
 func (Insisted) event() {}
 
-// AskPause is the time between two questions of a holder while no stranger answers. [Config.Jitter]
-// is added to it.
+// AskPause is the time between two questions of a holder while no other host answers.
+// [Config.Jitter] is added to it.
 const AskPause = time.Minute
 
 const (
 	listenTime  = time.Second            // for how long the link is asked before a group's first claim ever
 	listenPause = 400 * time.Millisecond // between the questions of that time
 	// A single answer doesn't count: a router that just gives the address up may have sent it. The
-	// stranger is real when it answers again after this time.
-	doubtTime    = time.Second
-	strangePause = 3 * time.Second  // between two questions while a stranger has the address
-	strangeTime  = 10 * time.Second // a stranger that gives no answer for so long, to three questions, is gone
-	defendPause  = 10 * time.Second // DEFEND_INTERVAL of RFC 5227
+	// conflict is real when the host answers again after this time.
+	doubtTime     = time.Second
+	conflictPause = 3 * time.Second  // between two questions during a conflict
+	conflictTime  = 10 * time.Second // a conflict ends after so long without an answer (three questions)
+	defendPause   = 10 * time.Second // DEFEND_INTERVAL of RFC 5227
 )
 
-// addressConflicts is what was heard on the link about the group's addresses. Anybody can forge an answer,
-// so answers never delay a failover and never make a holder yield. They have two effects: a group's
-// first claim ever waits, and a holder reports the stranger and announces the addresses again.
+// addressConflicts tracks the other hosts that claim the group's addresses. Anybody can forge an
+// answer, so answers never delay a failover and never make a holder yield. They have two effects: a
+// group's first claim ever waits, and a holder reports the conflict and announces the addresses
+// again.
 type addressConflicts struct {
 	found    map[string]*sighting // by address
 	holding  bool                 // the addresses are up here
 	asking   bool                 // the group's first claim ever is due
 	began    time.Duration        // when that was first so
 	askAt    time.Duration        // when the next question is due
-	defendAt time.Duration        // when the addresses may be announced against a stranger again
+	defendAt time.Duration        // when the addresses may be defended again
 	insisted time.Duration        // until when an operator's decision to claim counts
 	foreign  time.Duration        // until when adverts say that the addresses may be up outside of the ledger
 }
 
-// sighting is one stranger.
+// sighting is one conflict, with the times of its first and last answer.
 type sighting struct {
 	AddressConflict
 	first, last time.Duration
@@ -84,15 +85,15 @@ type sighting struct {
 
 func (s sighting) sure() bool { return s.last-s.first >= doubtTime }
 
-// gone is when the stranger counts as gone, unless it answers again.
+// gone is when the conflict counts as over, unless the host answers again.
 func (s sighting) gone() time.Duration {
 	if s.sure() {
-		return s.last + strangeTime
+		return s.last + conflictTime
 	}
 	return s.last + 3*doubtTime
 }
 
-// sure lists those that are real.
+// sure lists the conflicts that a second answer has confirmed.
 func (s *addressConflicts) sure() []AddressConflict {
 	if len(s.found) == 0 {
 		return nil
@@ -106,7 +107,7 @@ func (s *addressConflicts) sure() []AddressConflict {
 	return out
 }
 
-// watch forgets strangers that are gone, and begins anew when a claim or a tenure does.
+// watch forgets conflicts that are over, and starts afresh when a claim or a lease begins.
 func (s *addressConflicts) watch(now time.Duration, holding bool, jitter time.Duration) {
 	switch {
 	case holding && !s.holding:
@@ -118,8 +119,7 @@ func (s *addressConflicts) watch(now time.Duration, holding bool, jitter time.Du
 	maps.DeleteFunc(s.found, func(_ string, x *sighting) bool { return now >= x.gone() })
 }
 
-// answered takes note of a stranger, and reports whether to defend the addresses that are bound
-// here.
+// answered records a conflict, and reports whether to defend the addresses that are bound here.
 func (s *addressConflicts) answered(now time.Duration, e AddressConflict, bound string) (defend bool) {
 	if !s.asking && !(s.holding && covers(bound, e.Address)) {
 		return false
@@ -148,7 +148,7 @@ func covers(set, address string) bool {
 }
 
 // ask is a holder's next question when it is due, or nil. It goes out with the step that a holder
-// makes at each beat anyway, so that questions cost no wake-ups.
+// makes at each renewal anyway, so that questions cost no wake-ups.
 func (s *addressConflicts) ask(now time.Duration, cfg *Config) Action {
 	if !cfg.Asks || !s.holding || now < s.askAt {
 		return nil
@@ -157,26 +157,26 @@ func (s *addressConflicts) ask(now time.Duration, cfg *Config) Action {
 	return Ask{cfg.Group}
 }
 
-// pause is the time until the next question: none when there is no stranger, doubt when one has
-// answered once.
+// pause is the time until the next question. It returns none without a conflict, and doubt when a
+// host has answered only once.
 func (s *addressConflicts) pause(none, doubt time.Duration) time.Duration {
 	pause := none
 	for _, x := range s.found {
 		if !x.sure() {
 			return doubt
 		}
-		pause = strangePause
+		pause = conflictPause
 	}
 	return pause
 }
 
 // alone reports whether the group's first claim ever may go on: the link was asked for long enough,
-// and no stranger has one of these addresses.
+// and no other host has one of these addresses.
 func (s *addressConflicts) alone(now time.Duration, addresses string) bool {
 	return now < s.insisted || s.asking && now >= s.began+listenTime && s.inTheWay(addresses) == nil
 }
 
-// inTheWay is a stranger that has one of the addresses.
+// inTheWay returns a conflict over one of the addresses, or nil.
 func (s *addressConflicts) inTheWay(addresses string) *sighting {
 	var found *sighting
 	for address, x := range s.found {

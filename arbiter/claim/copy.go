@@ -22,7 +22,7 @@ type twin struct {
 	movedAt  time.Duration // when our beat moved before we registered
 	moves    int
 	strange  int
-	renewals uint64 // at our last beat that was agreed
+	renewals uint64 // our count in the ledger, at our last agreed renewal
 	made     int    // what may have raised it since
 	underway int    // what was proposed and has no answer yet
 	late     int    // what had its answer while our newest beat was under way: it may come behind it
@@ -59,7 +59,7 @@ func (s *Session) Made(c arbiter.Command) {
 	}
 	s.twin.made++
 	s.twin.underway++
-	if _, renewal := c.(arbiter.Renew); renewal {
+	if _, isRenewal := c.(arbiter.Renew); isRenewal {
 		s.twin.late = 0
 	}
 }
@@ -81,8 +81,10 @@ func raises(c arbiter.Command) bool {
 	return false
 }
 
-// count compares our beat, as of the one that was agreed just now, with what we did for it. Where an answer is late or lost, the ledger's
-// client sends the beat again, and both may be agreed. So only a beat that was answered soon after another one says anything.
+// count compares the ledger's count of our renewals, as of the one just agreed, with the commands
+// that this process proposed. If an answer is late or lost, the ledger's client sends the renewal
+// again, and both may be agreed. So a renewal counts only if it and the previous one were answered
+// promptly.
 func (s *Session) count(renewals uint64, took time.Duration) {
 	t := &s.twin
 	if t.made == 0 { // nobody says what the machines propose

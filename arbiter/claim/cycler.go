@@ -397,7 +397,7 @@ func (c *Cycler) mayCycle(s Situation, node string) bool {
 // abandoned: for the last check right before the command, beside [arbiter.Cycle.Stands].
 func (c *Cycler) MayCut(s Situation) bool { return s.Now < s.Pulses[c.Self.Node].At+c.TTL/2 }
 
-// IsFencing reports whether this process goes on with an open fence of its boot.
+// IsFencing reports whether this process is still working on an open fence that its boot began.
 func (c *Cycler) IsFencing(open arbiter.Fence) bool {
 	announced := c.announced != nil && c.announced.Target == open.Target
 	return open.Operator == "" && (announced || c.result != nil && c.result.cut)

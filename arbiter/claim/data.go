@@ -93,7 +93,7 @@ func (s *Session) TellServers(servers string) bool {
 // 0 only the ttl counts.
 func (s *Session) ReportEvery(every time.Duration) { s.reportEvery = every }
 
-// renewEvery is the time between two beats.
+// renewEvery is the time between two renewals.
 func (s *Session) renewEvery() time.Duration {
 	if s.reportEvery > 0 {
 		return min(RenewInterval(s.ttl), s.reportEvery)
@@ -101,8 +101,8 @@ func (s *Session) renewEvery() time.Duration {
 	return RenewInterval(s.ttl)
 }
 
-// newRunID reports whether the ledger knows another life of a server here than it has. Others wait for that: nobody becomes a
-// standby in a life that was not told.
-func (s *Session) newRunID() bool {
+// hasNewRunID reports whether a local server's run ID differs from the one in the ledger. Other
+// nodes wait for the new one, because a server can't become the standby under an unreported run ID.
+func (s *Session) hasNewRunID() bool {
 	return !arbiter.SameRunIDs(s.servers, s.former().Servers)
 }

@@ -49,7 +49,7 @@ func (s *story) aboutDatabases(w []string) error {
 	return nil
 }
 
-// servedAs is what a node tells of its server behind g.
+// servedAs is a node's report on its database server for the group g.
 func servedAs(runID string) string {
 	return arbiter.Servers(map[string]arbiter.Served{"g": {RunID: runID}})
 }

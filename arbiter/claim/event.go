@@ -67,7 +67,7 @@ type Fenced struct {
 	Causes    problem.FenceCauses // why it is not off
 }
 
-// PowerOnResult is what came of a [RestorePower].
+// PowerOnResult is the result of a [RestorePower].
 type PowerOnResult struct {
 	Suspect arbiter.Boot
 	On      bool

@@ -32,7 +32,7 @@ type facts struct {
 	pulses      Pulses
 	suspectAt   time.Duration // since when the ledger names the group's suspect
 	returned    time.Duration // when its node was heard of again, after it had stood still
-	powerOffBy  time.Duration // when a shot at a former boot of this node will have landed
+	powerOffBy  time.Duration // when a power-off aimed at this node's former boot has taken effect
 	runID       string        // of the database server here, "" while it is down
 	rebooted    bool          // the first record had another kernel for this node
 	dirty       bool          // it said itself that it could not demote

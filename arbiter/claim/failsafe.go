@@ -9,9 +9,9 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// Failsafe renews a node's lease while its beats get no answer, by the promises of all its heirs.
-// A node has one. Call [Failsafe.Requests] at [Failsafe.Wake]. The heirs' side is in successor.go, and the
-// argument in README.md. The zero value is useless; see [NewFailsafe].
+// Failsafe extends a node's lease by the promises of all its successors, while its renewals get no
+// answer. A node has one. Call [Failsafe.Requests] at [Failsafe.Wake]. The successors' side is in
+// successor.go, and the proof in README.md. The zero value is useless; see [NewFailsafe].
 type Failsafe struct {
 	self        arbiter.Boot
 	ttl, margin time.Duration
@@ -19,34 +19,34 @@ type Failsafe struct {
 	names       arbiter.Successors
 	successors  []successor
 
-	rec         arbiter.Record // as of the newest beat that was agreed
+	rec         arbiter.Record // as of the newest agreed renewal
 	renewalSent time.Duration  // when that was sent
-	until       time.Duration  // the lease's deadline, by that beat or by promises
-	offered     bool           // the beats name the heirs
+	until       time.Duration  // the lease's deadline, by that renewal or by promises
+	offered     bool           // the renewals name the successors
 }
 
-// successor is what a holder knows of one of them.
+// successor is what a holder knows of one member that could take over from it.
 type successor struct {
 	name     string
-	promised time.Duration // when the newest request was sent that it agreed to
+	promised time.Duration // when the newest request that it granted was sent
 	askAt    time.Duration // when it may be asked again
 	trouble  string        // why the last answer was no promise
 }
 
-// AskSuccessor asks a node for its promise. The answer is for [Failsafe.Answered].
+// AskSuccessor asks a successor for its promise. Pass the answer to [Failsafe.Answered].
 type AskSuccessor struct {
 	Node    string
 	Request PromiseRequest
 	Sent    time.Duration // a promise counts from here
 }
 
-// Promised says that every heir has promised, after the clock read Sent.
+// Promised says that every successor has promised, after the clock read Sent.
 type Promised struct{ Sent time.Duration }
 
 func (Promised) event() {}
 
-// extend is a lease's deadline after the promises. One that has ended stays so: an heir may have
-// sent a take before it promised, and that may still be agreed.
+// extend is a lease's deadline after the promises. One that has ended stays so: a successor may
+// have sent a take before it promised, and that may still be agreed.
 func (e Promised) extend(now, deadline, ttl, margin time.Duration) time.Duration {
 	if now >= deadline-margin {
 		return deadline
@@ -54,7 +54,8 @@ func (e Promised) extend(now, deadline, ttl, margin time.Duration) time.Duration
 	return max(deadline, e.Sent+ttl)
 }
 
-// NewFailsafe is for a node whose groups these successors may take. Without any it never asks.
+// NewFailsafe returns the failsafe of a node whose groups these successors may take. Without
+// successors, it never asks for a promise.
 func NewFailsafe(
 	self arbiter.Boot, successors arbiter.Successors, ttl, margin time.Duration, shared *Shared,
 ) *Failsafe {
@@ -65,8 +66,8 @@ func NewFailsafe(
 	return f
 }
 
-// Renewed takes a beat that was agreed, and returns the heirs for [Session.SetSuccessors]. They change
-// only here, when every earlier beat is stale, so none that is under way can withdraw them.
+// Renewed takes an agreed renewal, and returns the successors for [Session.SetSuccessors]. The list
+// changes only here, when every earlier renewal is stale, so no delayed renewal can withdraw it.
 func (f *Failsafe) Renewed(e Renewed) arbiter.Successors {
 	f.rec, f.renewalSent, f.until = e.Record, e.Sent, max(f.until, e.Sent+f.ttl)
 	for i := range f.successors {
@@ -78,8 +79,8 @@ func (f *Failsafe) Renewed(e Renewed) arbiter.Successors {
 	return ""
 }
 
-// RenewedFor is [Failsafe.Renewed] for a node whose successors can change. After a change, promises renew
-// nothing until a beat has recorded the new list.
+// RenewedFor is [Failsafe.Renewed] for a node whose successors can change. After a change, promises
+// extend nothing until a renewal has recorded the new list.
 func (f *Failsafe) RenewedFor(e Renewed, successors arbiter.Successors) arbiter.Successors {
 	if successors != f.names {
 		f.names, f.successors = successors, NewFailsafe(f.self, successors, f.ttl, f.margin, f.shared).successors
@@ -90,23 +91,23 @@ func (f *Failsafe) RenewedFor(e Renewed, successors arbiter.Successors) arbiter.
 // successorPatience is how long a successor may be silent in a working ledger, beyond its lease.
 const successorPatience = time.Minute
 
-// gone reports whether no promise can be expected of an heir. The list would then only keep other
-// nodes from taking over.
+// gone reports whether no promise can be expected of a successor. The list would then only keep
+// other nodes from taking over.
 func (f *Failsafe) gone(h successor) bool {
 	p := f.shared.Pulses[h.name]
 	return p.Node.Fenced || f.renewalSent > max(p.SilentAt(f.ttl, f.margin), f.shared.Outage.endedAt)+successorPatience
 }
 
-// recorded reports whether the ledger lets only the heirs take over.
+// recorded reports whether the ledger lets only the successors take over.
 func (f *Failsafe) recorded() bool {
 	return f.offered && f.names != "" && f.rec.Nodes[f.self.Node].Successors == f.names
 }
 
-// overdueAt is when the beat after the last agreed one has had half its time.
+// overdueAt is when the renewal after the last agreed one has had half its time.
 func (f *Failsafe) overdueAt() time.Duration { return f.renewalSent + RenewInterval(f.ttl)*3/2 }
 
-// dueAt is when an heir is asked next. One that has promised is not asked again before all have, so
-// a hold that fails delays the failover little.
+// dueAt is when a successor is asked next. One that has promised is not asked again before all
+// have, so a hold that fails delays the failover little.
 func (f *Failsafe) dueAt(h successor) (at time.Duration, due bool) {
 	renewed := f.until - f.ttl
 	return max(f.overdueAt(), renewed+RenewInterval(f.ttl), h.askAt), h.promised <= renewed
@@ -174,7 +175,7 @@ func (f *Failsafe) Answered(now time.Duration, a AskSuccessor, answer Promise, e
 	return e, f.until > was
 }
 
-// promisedByAll is the newest instant after which every heir has promised.
+// promisedByAll is the newest instant after which every successor has promised.
 func (f *Failsafe) promisedByAll() time.Duration {
 	byPromise := func(a, b successor) int { return cmp.Compare(a.promised, b.promised) }
 	return slices.MinFunc(f.successors, byPromise).promised
@@ -182,10 +183,10 @@ func (f *Failsafe) promisedByAll() time.Duration {
 
 // FailsafeView is what a [Failsafe] shows of itself.
 type FailsafeView struct {
-	Asking  bool   // a beat is overdue, the lease runs, and the heirs can renew it
+	Asking  bool   // a renewal is overdue, the lease runs, and the successors can extend it
 	Holds   bool   // the lease runs by promises alone
-	Missing string // the first heir that was asked in vain, and why; "" if there is none
-	// PromisedAt is when all heirs had promised last, or 0.
+	Missing string // the first successor that was asked in vain, and why; "" if there is none
+	// PromisedAt is when all successors had promised last, or 0.
 	PromisedAt time.Duration
 }
 
@@ -205,7 +206,7 @@ func (f *Failsafe) View(now time.Duration) (v FailsafeView) {
 	return v
 }
 
-// SetSuccessors says which successors the next beats record; see [Failsafe.Renewed].
+// SetSuccessors sets the successors that the next renewals record; see [Failsafe.Renewed].
 func (s *Session) SetSuccessors(successors arbiter.Successors) { s.successors = successors }
 
 // Holds reports whether the ledger names this boot as the group's holder, and no suspect.

@@ -10,23 +10,23 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// fenceAttempt is the fence of a group's suspect: agree on it in the ledger, shoot, and agree on what it
-// proved.
+// fenceAttempt tracks the fencing of a group's suspect. It has three steps: record the intent in
+// the ledger, cut the power, and record the result.
 type fenceAttempt struct {
 	running   bool          // a fence is under way here
-	calledOff bool          // and was called off
+	calledOff bool          // that fence was called off
 	ifOff     bool          // see [Fence.IfOff]
-	target    arbiter.Boot  // of the newest one
+	target    arbiter.Boot  // of the newest attempt
 	commanded arbiter.Boot  // the last suspect whose device got a command
 	proof     *Fenced       // an outcome that the ledger does not have yet
-	retryAt   time.Duration // when the next one may begin
-	misses    int           // how many failed in a row
+	retryAt   time.Duration // when the next attempt may begin
+	misses    int           // how many attempts failed in a row
 	failure   string        // how the last one failed
 	lastMiss  miss
 }
 
-// may reports whether the right to shoot stands: the epoch is ours and kept (owns), the suspect may
-// be fenced, and a shot under way is still aimed at it.
+// may reports whether this node still has the right to fence. It must own the epoch, the suspect
+// must be one that may be fenced, and a running fence must still have that suspect as its target.
 func (p *fenceAttempt) may(now time.Duration, known *facts, owns bool) bool {
 	return owns && known.mayBeFenced(now) && (!p.running || p.target == known.group.Suspect)
 }

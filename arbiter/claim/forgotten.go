@@ -3,12 +3,13 @@ package claim
 import "time"
 
 // A ledger that was put back to a snapshot may show a group as free while its holder renews by this
-// node's promises. The sign is a request that quotes a beat which the record lacks.
+// node's promises. The sign is a request that quotes a renewal which the record lacks.
 
-// quotedRenewal is the beat in the newest request of a holder that got this node's promise.
+// quotedRenewal is the count of renewals in the newest request of a holder that got this node's
+// promise.
 type quotedRenewal struct {
 	renewals    uint64
-	first, last time.Duration // of the promises for that beat
+	first, last time.Duration // when the first and the last promise for that count were given
 }
 
 // notePromise records a promise, even before this process has seen a record.
@@ -24,16 +25,16 @@ func (s *Shared) notePromise(now time.Duration, req PromiseRequest) {
 	s.quoted[req.Boot.Node] = q
 }
 
-// lostRenewal reports whether the ledger has lost the beat that a request quotes. A record that merely
-// lags would have it after a proposal that was sent a lease later.
+// lostRenewal reports whether the ledger has lost the renewal that a request quotes. A record that
+// merely lags would have it after a proposal that was sent a lease later.
 func (s *Shared) lostRenewal(req PromiseRequest, ttl time.Duration) bool {
 	q := s.quoted[req.Boot.Node]
 	return q.renewals == req.Renewals && s.Pulses[req.Boot.Node].Node.Renewals < req.Renewals &&
 		s.Outage.sent > q.first+ttl
 }
 
-// forgottenUntil is when this node's promises have run out to all holders whose beat the record
-// lacks. Until then it takes no group, because it can't know which ones they have.
+// forgottenUntil is when this node's promises have run out to all holders whose last renewal the
+// record lacks. Until then it takes no group, because it can't know which ones they have.
 func (f *facts) forgottenUntil() (until time.Duration) {
 	if f.cfg.Shared == nil {
 		return 0

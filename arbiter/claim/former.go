@@ -76,8 +76,8 @@ func (m *Machine) succeed(was, is arbiter.Group) {
 
 // Succession is what a node's [Session] knows of former daemons of the node.
 type Succession struct {
-	// Exclusive says that none of them runs in this network namespace any more, and nothing that they
-	// started and had not finished.
+	// Exclusive says that no former daemon runs in this network namespace any more, and that no
+	// program which one of them started is still running.
 	Exclusive bool
 	// Groups are those that this node may hold by its file, with their addresses.
 	Groups map[string]string

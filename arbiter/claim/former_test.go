@@ -18,10 +18,10 @@ func (s *story) aboutFormer(w []string) error {
 	}
 	switch w[0] {
 	case "life":
-		if s.runIDs == nil {
-			s.runIDs = map[string]string{}
+		if s.incarnations == nil {
+			s.incarnations = map[string]string{}
 		}
-		s.runIDs[w[1]] = w[2]
+		s.incarnations[w[1]] = w[2]
 		if s.machine != nil && s.cfg.Self.Node == w[1] { // its next daemon
 			s.cfg.Self = s.boot(w[1])
 			return s.restart(nil)

@@ -26,7 +26,8 @@ func (s *Shared) WantsPowerRead(now time.Duration, node string, ttl, margin time
 	return !reported && now < s.Outage.HeardBy(s.Pulses[node], ttl, margin)
 }
 
-// NoteOff takes a device's report that a node is off. The reading began after the given beat.
+// NoteOff takes a device's report that a node is off. renewals is the node's count in the ledger
+// when the reading began.
 func (s *Shared) NoteOff(node string, renewals uint64) {
 	if s.offReports == nil {
 		s.offReports = map[string]offReport{}

@@ -72,12 +72,13 @@ func (g *grip) extends(now time.Duration, p Permit, cfg *Config) bool {
 	return p.until > g.boundTo || p.addresses != g.bound
 }
 
-// nextRenewal is when a group without a ledger extends its permit: at the same instants as all others
-// of the node, as with a ledger, since to tell the kernel of many costs little more than of one.
+// nextRenewal is when a group without a ledger extends its permit. All groups of a node do so at
+// the same instants, as with a ledger, because the kernel updates many at little more cost than
+// one.
 func (g *grip) nextRenewal(cfg *Config) time.Duration {
-	renewal := RenewInterval(cfg.TTL)
+	interval := RenewInterval(cfg.TTL)
 	bound := g.boundTo + cfg.Margin - cfg.TTL
-	return bound.Truncate(renewal) + renewal
+	return bound.Truncate(interval) + interval
 }
 
 // Grip is what this node has of the group, for a [Need]: whether it has a permit, whether anything

@@ -4,7 +4,7 @@
 // here (grip.go), until when the lease runs (lease.go), what is under way. Events change facts; then
 // one ordered switch (rule.go) says what to do. The order is the policy: losing comes before handing
 // back, before keeping, before getting. A [Session] does the same for the node's one registration and
-// beat.
+// its renewals.
 //
 // It does not do any of it: it starts no goroutine, reads no clock, and knows neither Raft nor
 // netlink nor a power switch. Instants are readings of the caller's clock, which must count the
@@ -431,7 +431,7 @@ func (m *Machine) mayPropose(now time.Duration) bool { return !m.proposing && no
 
 // Wake is when the machine wants to be [Ticked] next, if nothing happens before.
 func (m *Machine) Wake() (time.Duration, bool) {
-	renewal, silentAt := RenewInterval(m.cfg.TTL), m.silentAt()
+	interval, silentAt := RenewInterval(m.cfg.TTL), m.silentAt()
 	at := append(make([]time.Duration, 0, 32), // with room for the rest, it stays on the stack
 		m.lease.until-m.cfg.Margin, silentAt, m.retryAt, m.takeAt, m.fenceAttempt.retryAt, m.bindAt, m.unbindAt, m.demoteAt, m.heldBack, m.addressConflicts.foreign,
 		m.releasesUntil(), m.heardBy(), m.reconnectedBy(), m.powerOffBy, m.keptUntil(), m.forgottenUntil(),
@@ -443,7 +443,7 @@ func (m *Machine) Wake() (time.Duration, bool) {
 		at = append(at, m.addressConflicts.listensAt()...)
 	}
 	for i := range max(len(m.cfg.Outrank), len(m.cfg.Priority)-1) {
-		turn := time.Duration(i+1) * renewal
+		turn := time.Duration(i+1) * interval
 		if at = append(at, silentAt+turn); m.from.Holder.IsZero() {
 			at = append(at, m.stillSince+turn)
 		}

@@ -9,10 +9,10 @@ import (
 // An open fence keeps every other node from fencing its target. So one that nobody goes on with has
 // to be closed, and its node is the only one that can tell.
 
-// Forgotten returns the reports that close open fences of this boot: those that are not pursued
-// here. They are orders whose answer was lost, and intents of an epoch that is over, of a former
-// process, or for a group that the file has no more. A report renews nothing: when it is agreed, it
-// is no [Renewed].
+// Forgotten returns the reports that close this boot's open fences on which nothing here is
+// working. They are orders whose answer was lost, and intents of an epoch that is over, of a former
+// process, or for a group that is no longer in the file. A report renews nothing: when it is
+// agreed, it is no [Renewed].
 func (s *Session) Forgotten(now time.Duration, isFencing func(arbiter.Fence) bool) []arbiter.Report {
 	if now < s.closeAt || s.rec.Outdated() || !s.rec.Current(s.self) {
 		return nil
@@ -34,7 +34,8 @@ func (s *Session) Forgotten(now time.Duration, isFencing func(arbiter.Fence) boo
 	return out
 }
 
-// IsFencing reports whether this machine goes on with an open fence of this boot for its group.
+// IsFencing reports whether an open fence of this boot is for this machine's group, and the machine
+// is still working on it.
 func (m *Machine) IsFencing(open arbiter.Fence) bool {
 	current := m.mine() && open.Epoch == m.group.Epoch && open.Target == m.group.Suspect
 	return current || m.fenceAttempt.running || m.fenceAttempt.proof != nil

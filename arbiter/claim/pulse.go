@@ -9,7 +9,7 @@ import (
 // driftPercent is by how much the rates of two machines' clocks may differ (docs/safety.md).
 const driftPercent = 1
 
-// RenewInterval is how long a node waits between two beats.
+// RenewInterval is how long a node waits between two renewals of its lease.
 func RenewInterval(ttl time.Duration) time.Duration { return ttl / 4 }
 
 // Takeover is how long a challenger must watch a holder stand still: the TTL as the fastest
@@ -52,7 +52,7 @@ func (p *Pulse) Observe(now time.Duration, n arbiter.Node) {
 	p.Node = n
 }
 
-// hasRenewed reports whether the node has beaten by a newer record.
+// hasRenewed reports whether n, from a newer record, shows that the node has renewed since.
 func (p Pulse) hasRenewed(n arbiter.Node) bool {
 	return p.Node.Boot != n.Boot || p.Node.Renewals != n.Renewals
 }

@@ -11,11 +11,11 @@ import (
 )
 
 // heldByA is a record in which node a holds the group "db", and b is its backup.
-func heldByA(renewal uint64) arbiter.Record {
+func heldByA(renewals uint64) arbiter.Record {
 	a, b := arbiter.Boot{Node: "a", Kernel: "k", Incarnation: "i"}, arbiter.Boot{Node: "b", Kernel: "l", Incarnation: "j"}
 	return arbiter.Record{
-		Index: renewal, Version: arbiter.Version,
-		Nodes:  map[string]arbiter.Node{"a": {Boot: a, Renewals: renewal}, "b": {Boot: b, Renewals: 1}},
+		Index: renewals, Version: arbiter.Version,
+		Nodes:  map[string]arbiter.Node{"a": {Boot: a, Renewals: renewals}, "b": {Boot: b, Renewals: 1}},
 		Groups: map[string]arbiter.Group{"db": {Epoch: 1, Holder: a, Protection: arbiter.ProtectLease, Addresses: "10.0.0.1"}},
 	}
 }
@@ -101,7 +101,7 @@ func TestAHolderSkipsNoRenewalWhileAMemberReportsServices(t *testing.T) {
 	}
 }
 
-// The last look before a shot asks the machine, so it must see each beat of its suspect.
+// The last check before a power-off asks the machine, so it must see each renewal of its suspect.
 func TestNoRecordIsSkippedWhileASuspectIsFenced(t *testing.T) {
 	r := heldByA(1)
 	a, b := r.Nodes["a"].Boot, r.Nodes["b"].Boot

@@ -49,11 +49,11 @@ type Session struct {
 	closeAt    time.Duration      // when forgotten fences may be closed again
 	silentAt   time.Duration      // when a lease is over that a former boot had until this one was registered
 	down       string             // what the ledger should know of groups that are held and not up
-	ineligible string             // what the ledger should know of groups that can't be taken here
+	ineligible string             // the groups that this node can't take, for the next renewal
 	ranks      string             // what the ledger should know of this node's priorities
 	servers    string             // what the ledger should know of the database servers here
 	probes     string             // what the ledger should know of services that were not seen stopped here
-	successors arbiter.Successors // those that the ledger should know
+	successors arbiter.Successors // for the next renewal
 	newsAt     time.Duration      // when a beat may be early, because others wait for what it says
 	burstAt    time.Duration      // the same for news of a database server; see newsBurst
 	end        problem.Problem    // why this boot may do nothing more
@@ -156,7 +156,7 @@ const (
 
 // earlyAt is when the next beat may be sent if it has news.
 func (s *Session) earlyAt() time.Duration {
-	if s.newRunID() {
+	if s.hasNewRunID() {
 		return min(s.newsAt, s.burstAt)
 	}
 	return s.newsAt
@@ -277,8 +277,8 @@ func (s *Session) TellDown(groups string) bool {
 	return changed
 }
 
-// SetIneligible says which groups the ledger should know that can't be taken here, as [arbiter.Ineligible]
-// writes them, and reports whether that is new.
+// SetIneligible sets the groups that this node can't take, in the format of [arbiter.Ineligible],
+// for the next renewals. It reports whether they have changed.
 func (s *Session) SetIneligible(groups string) bool {
 	changed := s.ineligible != groups
 	s.ineligible = groups
@@ -293,7 +293,7 @@ func (s *Session) TellRanks(ranks string) bool {
 	return changed
 }
 
-// renewal is the renewal with everything that it tells.
+// renewal returns the next renewal, with everything that this node reports in it.
 func (s *Session) renewal() arbiter.Renew {
 	b := arbiter.Renew{Boot: s.self, Seen: s.former().Renewals, Down: s.down, Machine: s.untold(s.Machine, s.former().Machine), UUID: s.untold(s.UUID, s.former().UUID)}
 	b.Ineligible, b.Servers, b.Probes, b.Successors, b.Ranks = s.ineligible, s.servers, s.probes, s.successors, s.ranks
@@ -310,7 +310,7 @@ func (s *Session) news() bool {
 	was := s.former()
 	better := len(s.down) < len(was.Down) || strings.Count(s.ineligible, "\n") < strings.Count(was.Ineligible, "\n")
 	differs := was.Probes != s.probes || was.Successors != s.successors || was.Ranks != s.ranks
-	return s.registered && was.Boot == s.self && !s.rec.Outdated() && (better || s.newRunID() || differs)
+	return s.registered && was.Boot == s.self && !s.rec.Outdated() && (better || s.hasNewRunID() || differs)
 }
 
 // mustArm reports whether the ledger knows something else of the watchdog than it should.

@@ -162,17 +162,17 @@ func (s *story) ledgerAnswers(how string) error {
 // wait lets time pass: who beats beats, and the machine is ticked when it asked to be.
 func (s *story) wait(end time.Duration) {
 	for {
-		next, renewal := end, false
+		next, renewalDue := end, false
 		if len(s.renewing) > 0 && s.renewalAt <= next {
-			next, renewal = s.renewalAt, true
+			next, renewalDue = s.renewalAt, true
 		}
 		wake, ok := s.wake()
 		if ok && wake < next {
-			next, renewal = wake, false
+			next, renewalDue = wake, false
 		}
 		s.now = next
 		switch {
-		case renewal:
+		case renewalDue:
 			s.renewalAt += time.Second
 			s.renew()
 		case ok && wake == next:
@@ -210,7 +210,7 @@ func (s *story) tick() {
 	s.closeForgotten()
 }
 
-// renew is one beat of every node that beats, our own last and as a renewal.
+// renew sends one renewal for every node in renewing. Our own comes last, and extends our lease.
 func (s *story) renew() {
 	for _, name := range s.renewing {
 		if err := s.commit(s.renewalOf(name)); err != nil {

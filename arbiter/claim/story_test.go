@@ -31,17 +31,17 @@ type story struct {
 	blind    bool // nothing that the ledger agrees on is seen
 	telling  bool // the story says what the session tells of groups that are down; else it is what the ledger has
 
-	ineligible map[string]string        // why a node can't take g
-	probes     map[string]arbiter.Probe // what a node reports of the services of g
-	notes      map[string]arbiter.ServiceNotes
-	successors map[string]arbiter.Successors // those that a node's beats record
-	served     map[string]string             // the life of a node's database server
-	ledger     arbiter.Record
-	boots      map[string]int    // machine lives of every node
-	runIDs     map[string]string // incarnations, where they aren't those of the machine
-	renewing   []string          // nodes that beat every second
-	renewalAt  time.Duration
-	auto       map[string]bool // what is answered well at once: ledger, hooks, kernel
+	ineligible   map[string]string        // why a node can't take g
+	probes       map[string]arbiter.Probe // what a node reports of the services of g
+	notes        map[string]arbiter.ServiceNotes
+	successors   map[string]arbiter.Successors // as each node's renewals record them
+	served       map[string]string             // the life of a node's database server
+	ledger       arbiter.Record
+	boots        map[string]int    // machine lives of every node
+	incarnations map[string]string // by node, where they differ from the default
+	renewing     []string          // nodes that renew every second
+	renewalAt    time.Duration
+	auto         map[string]bool // what is answered well at once: ledger, hooks, kernel
 
 	pending         arbiter.Command // proposed, and not answered
 	sent            time.Duration
@@ -277,7 +277,7 @@ func (s *story) other(node, verb string, more []string) error {
 	return fmt.Errorf("unknown verb %q", verb)
 }
 
-// renewalOf is what a node's next beat says.
+// renewalOf returns a node's next renewal.
 func (s *story) renewalOf(node string) arbiter.Renew {
 	b := arbiter.Renew{Boot: s.boot(node), Seen: s.ledger.Nodes[node].Renewals, Successors: s.successors[node]}
 	if why := s.ineligible[node]; why != "" {
@@ -320,7 +320,10 @@ func (s *story) see() {
 
 // boot is the life that a node is in.
 func (s *story) boot(node string) arbiter.Boot {
-	return arbiter.Boot{Node: node, Kernel: fmt.Sprintf("k%d", s.boots[node]+1), Incarnation: cmp.Or(s.runIDs[node], fmt.Sprintf("i%d", s.boots[node]+1))}
+	return arbiter.Boot{
+		Node: node, Kernel: fmt.Sprintf("k%d", s.boots[node]+1),
+		Incarnation: cmp.Or(s.incarnations[node], fmt.Sprintf("i%d", s.boots[node]+1)),
+	}
 }
 
 // begin makes the machine: machine NODE PROTECTION [outrank=a,c] [peers=a,c] [accept=watchdog]

@@ -9,20 +9,21 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// For an heir, a promise is a beat that the ledger doesn't have: its watch of the holder begins
-// anew. No promise needs a disk, because a process that starts begins every watch anew, too.
+// A successor treats its promise as a renewal that the ledger doesn't have: its wait for the holder
+// starts again. No promise is written to disk, because a new process starts every wait again, too.
 
-// PromiseRequest is what a holder sends to an heir.
+// PromiseRequest is what a holder sends to a successor.
 type PromiseRequest struct {
 	Boot     arbiter.Boot `json:"boot"`
 	Era      uint64       `json:"era"`  // of its ledger, see [arbiter.Record.Era]
-	Renewals uint64       `json:"beat"` // its newest one that it knows to be agreed
+	Renewals uint64       `json:"beat"` // its count of renewals, as of the newest that it knows to be agreed
 	Up       int          `json:"up"`   // how many protected groups it has up
 }
 
-// Promise is an heir's answer. Without a Refusal it takes nothing from that holder for a lease.
+// Promise is a successor's answer. Without a Refusal, it takes no group from that holder for the
+// length of a lease.
 type Promise struct {
-	Boot    arbiter.Boot `json:"boot"` // the heir's
+	Boot    arbiter.Boot `json:"boot"` // the successor's
 	Refusal string       `json:"refusal,omitempty"`
 }
 
@@ -42,7 +43,7 @@ func (s *Shared) Promise(now time.Duration, r arbiter.Record, req PromiseRequest
 		return "the ledger was restored or moved"
 	case !r.Current(req.Boot):
 		return node + " has registered again after a reboot, or was declared dead"
-	case p.At == p.Began && p.Node.Renewals < req.Renewals: // it never beat in this ledger, which may be a backup
+	case p.At == p.Began && p.Node.Renewals < req.Renewals: // it never renewed in this ledger, which may be a backup
 		return "the member declined, because its copy of the cluster state is older than that of " + node
 	case s.lostRenewal(req, ttl):
 		return "the ledger has lost the last lease renewal of " + node
@@ -75,12 +76,13 @@ func involvement(r arbiter.Record, b arbiter.Boot) (held, suspected int) {
 }
 
 // outlasts reports whether the ledger works for this node, and has done so for longer than another
-// node needs to beat.
+// node needs to renew.
 func (o Outage) outlasts(now time.Duration, p Pulse, ttl, margin time.Duration) bool {
 	return o.agreed && now < o.sent+ttl && o.sent >= max(p.SilentAt(ttl, margin), o.HeardBy(p, ttl, margin))
 }
 
-// ExpiresAt is when the node's lease is over, as far as it rests on its beats or on our promises.
+// ExpiresAt is when the node's lease is over, as far as it rests on its renewals or on our
+// promises.
 func (p Pulse) ExpiresAt(ttl, margin time.Duration) time.Duration {
 	return max(p.At, p.PromisedAt) + TakeoverFrom(p.Node, ttl, margin)
 }
@@ -107,7 +109,7 @@ func (f *facts) expiresAt(node string) time.Duration {
 	return max(f.pulses[node].At, f.promises()[node].PromisedAt) + f.takeover(node)
 }
 
-// expired reports whether a node renews neither by its beats nor by our promises.
+// expired reports whether a node renews neither in the ledger nor by our promises.
 func (f *facts) expired(node string, now time.Duration) bool {
 	return f.still(node, now) && now >= f.expiresAt(node)
 }
@@ -117,7 +119,7 @@ func (f *facts) keptUntil() time.Duration {
 	switch g := &f.from; {
 	case g.Promise.Successors != "":
 		return f.promises().keptUntil(g, f.firstSeen, f.cfg.TTL, f.cfg.Margin)
-	case g.Promise.TTLMS > 0: // heirs that have the ledger refuse within a beat
+	case g.Promise.TTLMS > 0: // successors that have the ledger refuse within a renewal interval
 		ttl := max(f.cfg.TTL, g.Promise.TTL())
 		return f.promiseSeen + RenewInterval(ttl) + Takeover(ttl, f.cfg.Margin)
 	case g.Evidence == arbiter.OperatorAttested && f.rec.Nodes[g.Previous].Fenced && f.promises()[g.Previous].PromisedAt > 0:
@@ -143,8 +145,8 @@ func WhyNoSuccessor(r arbiter.Record, g arbiter.Group, node string) problem.Prob
 	return p
 }
 
-// lapse reports to the ledger that this heir's promises to a former boot have run out, or is nil.
-// It does so even for a group that it can't take, or the new boot would wait for ever.
+// lapse reports to the ledger that this successor's promises to a former boot have run out, or is
+// nil. It does so even for a group that it can't take, or the new boot would wait for ever.
 func (c *Cycler) lapse(s Situation) Action {
 	var first string
 	for name, g := range s.Record.Groups {

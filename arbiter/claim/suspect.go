@@ -45,9 +45,9 @@ func (f *facts) noteReturn(now time.Duration, r arbiter.Record) {
 	}
 }
 
-// notePowerOff notes that this boot was registered while its node was being fenced. That calls the fence
-// off, but its command may be on the way for the margin, and must not hit a holder.
-// The same holds when a fence of a former boot ends that began later.
+// notePowerOff sets powerOffBy if this boot registered while its node was being fenced. That calls
+// the fence off, but its command may still arrive within the margin, and must not hit a holder. The
+// same applies when a fence of a former boot ends that began after the registration.
 func (f *facts) notePowerOff(now time.Duration, r arbiter.Record) {
 	if open, is := f.fenceOfFormerBoot(); is && !slices.Contains(r.Fences, open) {
 		f.powerOffBy = now + f.cfg.Margin
@@ -99,8 +99,8 @@ func (f *facts) reconnectedBy() time.Duration {
 	return f.cfg.Shared.Outage.HeardBy(f.pulses[f.group.Suspect.Node], f.cfg.TTL, f.cfg.Margin)
 }
 
-// needsPowerOff reports whether, as far as is known, nobody could bind the group without a shot: it
-// was not given back, and expiry is no evidence.
+// needsPowerOff reports whether, as far as is known, a node must be powered off before the group
+// can come up. That is so if the group was not released, and an expired lease is no evidence.
 func (f *facts) needsPowerOff() bool {
 	g := f.from
 	return (!g.Holder.IsZero() || !g.Suspect.IsZero()) && (f.cfg.Protection == arbiter.ProtectFence || g.Protection == arbiter.ProtectFence)

@@ -87,7 +87,7 @@ func (m *Machine) Idle() bool {
 // the ledger may not know that yet.
 func (m *Machine) Stopped() bool { return !m.any() && !m.fenceAttempt.running }
 
-// AddressConflicts lists the machines outside of the cluster that have the group's addresses, as of the
+// AddressConflicts lists the hosts outside the cluster that claim the group's addresses, as of the
 // last step.
 func (m *Machine) AddressConflicts() []AddressConflict { return m.addressConflicts.sure() }
 

@@ -222,8 +222,8 @@ func (e *endpoints) limit(n int) time.Duration {
 	return first << min(n/len(e.links), 3)
 }
 
-// ask makes one attempt of a request at one endpoint. life is the ledger's: what is found out about
-// an endpoint is not the caller's to cancel.
+// ask makes one attempt of a request at one endpoint. lifetime is the ledger's context, so that the
+// caller can't cancel the check of an endpoint.
 func (e *endpoints) ask(ctx, lifetime context.Context, limit time.Duration, do func(context.Context, *clientv3.Client) error) error {
 	l := e.pick()
 	login, cancel := context.WithTimeout(ctx, limit)

@@ -70,13 +70,13 @@ func TestALostAnswerIsFoundOut(t *testing.T) {
 		}
 		last = r
 	}
-	if renewal := last.Nodes["a"].Renewals; renewal != 3 {
-		t.Errorf("a registered, took and beat, once each, and its count is %d", renewal)
+	if renewals := last.Nodes["a"].Renewals; renewals != 3 {
+		t.Errorf("a registered, took and beat, once each, and its count is %d", renewals)
 	}
 }
 
-// A beat whose answer is lost for so long that the node's others have pushed it out of what the ledger remembers counts once, whatever is
-// known of it in the end.
+// A renewal's answer is lost for so long that the node's later commands push it out of the ledger's
+// memory. It still counts once, whatever its sender learns in the end.
 func TestALostRenewalThatWasOverwrittenCountsOnce(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()

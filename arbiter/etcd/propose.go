@@ -48,7 +48,7 @@ func (l *Ledger) agree(ctx context.Context, seen arbiter.Record, cmd arbiter.Com
 
 // dispatch proposes a command alone, or in a batch.
 func (l *Ledger) dispatch(ctx context.Context, seen arbiter.Record, cmd arbiter.Command) outcome {
-	if _, renewal := cmd.(arbiter.Renew); renewal {
+	if _, isRenewal := cmd.(arbiter.Renew); isRenewal {
 		defer l.turns.beginRenewal(ctx, l.timing.attempt/2)()
 	}
 	group, size := batched(seen, cmd)

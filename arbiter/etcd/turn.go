@@ -5,13 +5,14 @@ import (
 	"time"
 )
 
-// turns keeps a node's beats and batches apart. Both depend on the node's key and write it, so they
-// would break each other's conditions. It only saves attempts: the conditions decide.
+// turns keeps a node's renewals and batches apart. Both depend on the node's key and write it, so
+// they would break each other's conditions. It only saves attempts: the conditions decide.
 type turns struct{ renewing, batching busy }
 
 func newTurns() turns { return turns{make(busy, 1), make(busy, 1)} }
 
-// beginRenewal waits a little for a large batch that is under way. No other begins until done is called.
+// beginRenewal waits up to patience for a large batch that is under way. No other batch begins
+// until done is called.
 func (t turns) beginRenewal(ctx context.Context, patience time.Duration) (done func()) {
 	done = t.renewing.begin()
 	ctx, cancel := context.WithTimeout(ctx, patience)
@@ -20,7 +21,7 @@ func (t turns) beginRenewal(ctx context.Context, patience time.Duration) (done f
 	return done
 }
 
-// batch waits for a beat that is under way, unless it is a single command.
+// batch waits for a renewal that is under way, unless it is a single command.
 func (t turns) batch(ctx context.Context, commands int) (done func()) {
 	if commands > 1 {
 		t.renewing.await(ctx)

@@ -18,7 +18,7 @@ import (
 	"github.com/solevip/solevip/internal/text/printable"
 )
 
-// Successor answers a request whose sender is authenticated.
+// Successor answers a holder's request for a promise. The server has authenticated the sender.
 type Successor func(context.Context, claim.PromiseRequest) (claim.Promise, error)
 
 // Server answers the other members. It logs nothing: the member that is refused reports why.

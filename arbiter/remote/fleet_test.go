@@ -20,8 +20,8 @@ func body(t *testing.T, v any) json.RawMessage {
 	return b
 }
 
-// A hundred clusters of two nodes beat through the same arbiters. Every beat is counted, and those
-// of a tick share entries of the log.
+// A hundred clusters of two nodes renew through the same arbiters. Every renewal is counted, and
+// those of one tick share entries of the log.
 func TestAFleetRenewsInBatches(t *testing.T) {
 	virtual(t, guestTTL, func(t *testing.T, q *quorum) {
 		const clusters, ticks = 100, 5
@@ -67,8 +67,8 @@ func each(nodes []fleetNode, do func(fleetNode)) {
 	wg.Wait()
 }
 
-// A beat alone waits for company no longer than a few milliseconds.
-func TestARenewalAloneIsQuick(t *testing.T) {
+// A single renewal waits no longer than a few milliseconds for others to share its entry.
+func TestASingleRenewalIsQuick(t *testing.T) {
 	virtual(t, guestTTL, func(t *testing.T, q *quorum) {
 		l := q.guest("shop", "db1")
 		propose(t, l, arbiter.Register{Boot: boot("db1")})

@@ -113,7 +113,8 @@ func (l *Ledger) sameLedger(id string) error {
 	return err
 }
 
-// noticeSilentArbiters notices arbiters that have fallen silent.
+// noticeSilentArbiters chooses the arbiter to ask again whenever one may have fallen silent, until
+// ctx ends.
 func (l *Ledger) noticeSilentArbiters(ctx context.Context) {
 	for ctx.Err() == nil {
 		l.choose()

@@ -22,11 +22,11 @@ func (l *Ledger) Propose(ctx context.Context, cmd arbiter.Command) (arbiter.Reco
 	if err := seen.Proposable(l.o.Node, cmd); err != nil {
 		return arbiter.Record{}, err
 	}
-	_, renewal := cmd.(arbiter.Renew)
-	if err := l.spare(ctx, seen, renewal); err != nil {
+	_, isRenewal := cmd.(arbiter.Renew)
+	if err := l.spare(ctx, seen, isRenewal); err != nil {
 		return arbiter.Record{}, fmt.Errorf("%v: %w", cmd, err)
 	}
-	if renewal {
+	if isRenewal {
 		defer time.AfterFunc(l.o.TTL/8, l.closeOrphans).Stop()
 	} else {
 		select {
@@ -38,9 +38,10 @@ func (l *Ledger) Propose(ctx context.Context, cmd arbiter.Command) (arbiter.Reco
 	}
 	sent := time.Now()
 	_, reign := l.route()
-	a, err := l.repeat(ctx, wire.Repeatable(cmd), l.affordable(seen, renewal), wire.AskPropose, wire.Proposal{Command: arbiter.Encode(cmd)})
+	a, err := l.repeat(ctx, wire.Repeatable(cmd), l.affordable(seen, isRenewal),
+		wire.AskPropose, wire.Proposal{Command: arbiter.Encode(cmd)})
 	if wire.TurnedAway(err) || err != nil && !errors.Is(err, arbiter.ErrNotProposed) && l.crowded() && reign.Err() == nil {
-		l.backOff(seen, renewal, err)
+		l.backOff(seen, isRenewal, err)
 	}
 	if err != nil {
 		return arbiter.Record{}, fmt.Errorf("%v: %w", cmd, err)
@@ -97,19 +98,19 @@ func (l *Ledger) repeat(ctx context.Context, harmless bool, silence time.Duratio
 // arbiter that only paused may answer yet. Any other, and any at an arbiter that is well but leads no
 // more, has a heartbeat left to be answered.
 func attempt(ctx context.Context, to *post, reign context.Context, harmless bool, what string, body any) (wire.Agreed, error) {
-	renewal, begun := to.heartbeatOrDefault(), time.Now()
+	heartbeat, begun := to.heartbeatOrDefault(), time.Now()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if harmless {
-		ctx, cancel = context.WithTimeout(ctx, max(2*renewal, firstHeartbeat)+to.view().beacon.Every)
+		ctx, cancel = context.WithTimeout(ctx, max(2*heartbeat, firstHeartbeat)+to.view().beacon.Every)
 		defer cancel()
 	}
 	defer context.AfterFunc(reign, func() {
 		if harmless && !to.view().lit {
-			time.AfterFunc(max(0, renewal/2-time.Since(begun)), cancel)
+			time.AfterFunc(max(0, heartbeat/2-time.Since(begun)), cancel)
 			return
 		}
-		time.AfterFunc(renewal, cancel)
+		time.AfterFunc(heartbeat, cancel)
 	})()
 	var a wire.Agreed
 	err := to.link.Call(ctx, what, body, &a)

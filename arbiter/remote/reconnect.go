@@ -31,14 +31,14 @@ func (l *Ledger) Reconnection() (longest time.Duration, losses uint64) {
 // silence can get it fenced. The arbiters take turns and each node has its own rhythm, so thousands
 // of holders don't all dial an arbiter in the moment of its return.
 func (l *Ledger) hurry(ctx context.Context) {
-	renewal := l.o.TTL / 4
+	interval := l.o.TTL / 4
 	for turn := rand.N(len(l.posts)); ctx.Err() == nil; {
 		_, reign := l.route()
 		if !l.urgent() {
 			wire.Pause(ctx, reign.Done(), l.o.TTL)
 			continue
 		}
-		wire.Pause(ctx, nil, renewal-rand.N(renewal/4+1))
+		wire.Pause(ctx, nil, interval-rand.N(interval/4+1))
 		for range l.posts {
 			turn = (turn + 1) % len(l.posts)
 			if !l.urgent() || l.posts[turn].retry() {

@@ -70,8 +70,8 @@ func TestAnElectionOfTheArbitersIsNoLoss(t *testing.T) {
 	})
 }
 
-func TestOnlyAHolderDialsOnceARenewal(t *testing.T) {
-	const renewal, renewals = guestTTL / 4, 40
+func TestOnlyAHolderDialsOncePerRenewal(t *testing.T) {
+	const interval, renewals = guestTTL / 4, 40
 	refuse := func() (net.Conn, error) { return nil, errors.New("connection refused") }
 	hangUp := func() (net.Conn, error) {
 		here, there := net.Pipe()
@@ -107,7 +107,7 @@ func TestOnlyAHolderDialsOnceARenewal(t *testing.T) {
 				}
 				synctest.Sleep(15 * time.Second)
 				dials.Store(0)
-				time.Sleep(renewals * renewal)
+				time.Sleep(renewals * interval)
 				if n := dials.Load(); n < row.least || n > row.most {
 					t.Errorf("%d dials in %d beats, want %d to %d", n, renewals, row.least, row.most)
 				}

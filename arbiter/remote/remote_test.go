@@ -200,7 +200,7 @@ func TestTwoClustersFailOverIndependently(t *testing.T) {
 }
 
 // While the leading arbiter is replaced, no node goes without an answer for as long as a lease has
-// left when a beat is due.
+// left when a renewal is due.
 func TestRenewalsOutliveTheLeader(t *testing.T) {
 	virtual(t, shortTTL, func(t *testing.T, q *quorum) {
 		l := q.guest("shop", "db1")

@@ -28,8 +28,8 @@ func (l *Ledger) crowded() bool {
 	return to != nil && to.view().beacon.Every > 0
 }
 
-// RenewalTimeout is how long the answer to a beat should be waited for. Crowded arbiters get half of the
-// ttl: when they are slow, a beat that is given up and sent again makes them slower.
+// RenewalTimeout is how long to wait for the answer to a renewal. Crowded arbiters get half the
+// ttl: when they are slow, a renewal that is given up and sent again makes them slower.
 func (l *Ledger) RenewalTimeout() time.Duration {
 	if l.crowded() {
 		return l.o.TTL / 2
@@ -38,16 +38,16 @@ func (l *Ledger) RenewalTimeout() time.Duration {
 }
 
 // affordable is how long a request may go unanswered before another arbiter is asked.
-func (l *Ledger) affordable(seen arbiter.Record, renewal bool) time.Duration {
+func (l *Ledger) affordable(seen arbiter.Record, isRenewal bool) time.Duration {
 	const relaying = 750 * time.Millisecond // for a beat by way of another arbiter, with the margin
 	switch ttl, left := l.o.TTL, l.leaseLeft(seen); {
 	case seen.Nodes[l.o.Node].Watchdog.Armed():
 		return 0
 	case l.strain() == wire.Overloaded && l.wasSlow(): // it would be slower by way of another one
 		return ttl
-	case left > 0 && renewal:
+	case left > 0 && isRenewal:
 		return max(ttl/3, left-max(ttl/4, relaying))
-	case left > 0 || !renewal:
+	case left > 0 || !isRenewal:
 		return ttl / 3
 	default:
 		return ttl
@@ -83,11 +83,11 @@ func (l *Ledger) leaseLeft(seen arbiter.Record) time.Duration {
 
 // pace is when this node may ask overloaded arbiters again.
 type pace struct {
-	renewed    time.Time     // when the last beat was sent that they agreed
+	renewed    time.Time     // when the last agreed renewal was sent
 	took       time.Duration // until its answer; a ttl once a later command was turned away
 	granted    time.Time     // the same, with takes and registrations; at first the start, as a lease may be inherited
-	renewalsAt time.Time     // after a beat was turned away
-	othersAt   time.Time     // after another command was
+	renewalsAt time.Time     // when the next renewal may be sent, after one was turned away
+	othersAt   time.Time     // the same for other commands
 	misses     int           // since the last command that was agreed
 	told       time.Time     // the end of the pauses that the leader asked for, and so excuses
 	term       uint64        // of the newest leader
@@ -110,18 +110,18 @@ func (p *pace) reroute(other bool, term uint64) {
 	p.term = max(p.term, term)
 }
 
-// spare holds a command back while the arbiters are overloaded. A beat waits until half a ttl after
-// the last one that they agreed. That halves their load, and the lease is still renewed in time. A
-// node whose watchdog is armed never waits: a late beat would reset it.
-func (l *Ledger) spare(ctx context.Context, seen arbiter.Record, renewal bool) error {
+// spare holds a command back while the arbiters are overloaded. A renewal waits until half a ttl
+// after the last one that they agreed. That halves their load, and the lease is still renewed in
+// time. A node whose watchdog is armed never waits: a late renewal would reset it.
+func (l *Ledger) spare(ctx context.Context, seen arbiter.Record, isRenewal bool) error {
 	l.mu.Lock()
 	p, reign := l.pace, l.reign
 	l.mu.Unlock()
 	due := p.othersAt
-	if renewal {
+	if isRenewal {
 		due = p.renewalsAt
 	}
-	if half := p.renewed.Add(l.o.TTL / 2); renewal && half.After(due) && l.strain() == wire.Overloaded {
+	if half := p.renewed.Add(l.o.TTL / 2); isRenewal && half.After(due) && l.strain() == wire.Overloaded {
 		due = half
 	}
 	if !time.Now().Before(due) || seen.Nodes[l.o.Node].Watchdog.Armed() {
@@ -130,7 +130,7 @@ func (l *Ledger) spare(ctx context.Context, seen arbiter.Record, renewal bool) e
 	// It is not sent after the pause: its grant would count from before, and it would have no time
 	// left for the answer. The daemon proposes another one.
 	pause := time.Until(due)
-	if !renewal {
+	if !isRenewal {
 		pause = min(pause, l.o.TTL/4) // a beat that is agreed meanwhile ends the backing off
 	}
 	wire.Pause(ctx, reign.Done(), pause)
@@ -140,7 +140,7 @@ func (l *Ledger) spare(ctx context.Context, seen arbiter.Record, renewal bool) e
 // backOff follows a command that crowded arbiters turned away or didn't answer. A node without a
 // lease leaves their time to those with one, for longer each time. One whose lease has ended is back
 // before they let another node take its group.
-func (l *Ledger) backOff(seen arbiter.Record, renewal bool, err error) {
+func (l *Ledger) backOff(seen arbiter.Record, isRenewal bool, err error) {
 	involved, turnedAway := l.involved(seen), wire.TurnedAway(err)
 	hurries := l.leaseLeft(seen) > 0 || involved && !turnedAway && l.strain() != wire.Overloaded
 	l.mu.Lock()
@@ -152,7 +152,7 @@ func (l *Ledger) backOff(seen arbiter.Record, renewal bool, err error) {
 		return
 	}
 	due := &l.pace.othersAt
-	if renewal {
+	if isRenewal {
 		due = &l.pace.renewalsAt
 	}
 	if time.Now().Before(*due) {

@@ -11,7 +11,7 @@ import (
 // so costs the same few bytes however many groups there are.
 type Change struct {
 	Index uint64 `json:"index"`
-	// Renewals has the nodes of which nothing else changed.
+	// Renewals has the new count of renewals of each node in which nothing else changed.
 	Renewals map[string]uint64        `json:"beats,omitempty"`
 	Nodes    map[string]arbiter.Node  `json:"nodes,omitempty"`
 	Groups   map[string]arbiter.Group `json:"groups,omitempty"`
@@ -45,13 +45,14 @@ func Between(from, to arbiter.Record) *Change {
 	return c
 }
 
-// OnlyRenewals reports whether nothing happened but that nodes renewed.
+// OnlyRenewals reports whether the change consists only of renewals.
 func (c *Change) OnlyRenewals() bool {
 	return c != nil && len(c.Nodes) == 0 && len(c.Groups) == 0 && c.Rest == nil
 }
 
-// OnlyRenewalsBetween is [Change.OnlyRenewals] without the change. It usually allocates nothing: thousands of
-// goroutines ask, and each one that allocates during a collection of garbage has to help with that.
+// OnlyRenewalsBetween is [Change.OnlyRenewals] for two records, without building the change. It
+// usually allocates nothing: thousands of goroutines call it, and each one that allocates during a
+// garbage collection has to assist the collector.
 func OnlyRenewalsBetween(from, to arbiter.Record) bool {
 	sameNodes := maps.EqualFunc(from.Nodes, to.Nodes, func(was, is arbiter.Node) bool {
 		was.Renewals = is.Renewals

@@ -95,8 +95,11 @@ func TestEveryFieldOfARecordIsInItsChange(t *testing.T) {
 
 // A sender writes each change from the record that it sent last, also where that was an older one.
 func TestAChangeIsOfTheLastRecordAndNotOfTheNewest(t *testing.T) {
-	record := func(index, epoch, renewal uint64) arbiter.Record {
-		return arbiter.Record{Index: index, Nodes: map[string]arbiter.Node{"a": {Renewals: renewal}}, Groups: map[string]arbiter.Group{"db": {Epoch: epoch}}}
+	record := func(index, epoch, renewals uint64) arbiter.Record {
+		return arbiter.Record{
+			Index: index, Nodes: map[string]arbiter.Node{"a": {Renewals: renewals}},
+			Groups: map[string]arbiter.Group{"db": {Epoch: epoch}},
+		}
 	}
 	sent := []arbiter.Record{record(9, 2, 6), record(7, 1, 5), record(8, 1, 6), record(8, 1, 6)}
 	replies := []Reply{{Record: json.RawMessage(text(sent[0]))}, {Change: Between(sent[0], sent[1])}, {Change: Between(sent[1], sent[2])}, {Same: true}}

@@ -14,7 +14,7 @@ import (
 type Try struct {
 	Ask       func(context.Context) (Agreed, error) // nil while nobody is known to lead
 	Reign     context.Context                       // done when another is to be asked
-	Heartbeat time.Duration                         // the ledger's heartbeat
+	Heartbeat time.Duration                         // Raft's heartbeat on the arbiters
 }
 
 // Repeat tries until there's an answer: again when nothing was proposed, and, where twice is as

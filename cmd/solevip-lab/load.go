@@ -84,8 +84,9 @@ func (p loadPlan) run(ctx context.Context, out, talk io.Writer) error {
 	return ctx.Err()
 }
 
-// predicted is the leader's cores at a rate of beats, on the line through the last two rows.
-func predicted(rows []fleet.Figures, renewals float64) string {
+// predicted estimates the leader's cores at a rate of renewals, on the line through the last two
+// rows.
+func predicted(rows []fleet.Figures, rate float64) string {
 	if len(rows) < 2 {
 		return "-"
 	}
@@ -93,5 +94,5 @@ func predicted(rows []fleet.Figures, renewals float64) string {
 	if b.Agreed < 1.1*a.Agreed {
 		return "-"
 	}
-	return fmt.Sprintf("%.2f", b.Leader+(renewals-b.Agreed)*(b.Leader-a.Leader)/(b.Agreed-a.Agreed))
+	return fmt.Sprintf("%.2f", b.Leader+(rate-b.Agreed)*(b.Leader-a.Leader)/(b.Agreed-a.Agreed))
 }

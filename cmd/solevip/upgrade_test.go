@@ -13,8 +13,8 @@ import (
 	"github.com/solevip/solevip/arbiter"
 )
 
-// ahead is what a release of the next version of the ledger changes, beside this one: every beat brings a word,
-// which the ledger keeps.
+// ahead is what a release with the next ledger version changes: every renewal brings a word, which
+// the ledger keeps.
 var ahead = []struct{ file, was, is string }{
 	{"arbiter/version.go", fmt.Sprint("const Version = ", arbiter.Version), fmt.Sprint("const Version = ", arbiter.Version+1)},
 	{"arbiter/command.go", "type Renew struct {", "type Renew struct {\nWord string `json:\"word,omitempty\"`"},

@@ -12,7 +12,8 @@ import (
 	"github.com/solevip/solevip/api"
 )
 
-// passing is a node whose daemon ends after each status that it told a watcher: a status for each of its lives.
+// passing is a node whose daemon ends after each status that it sends to a watcher. runs has one
+// status for each run of the daemon.
 func passing(t *testing.T, runs ...api.Status) (runDir string) {
 	runDir = t.TempDir()
 	l, err := net.Listen("unix", api.Socket(runDir))

@@ -55,7 +55,7 @@ func (in *instance) readAddress(l statement, excluded bool) (address, bool) {
 		return address{}, false
 	}
 	excluded = excluded || !in.advertise(l, p.Addr())
-	if why := ineligible(p); why != "" {
+	if why := whyNotMovable(p); why != "" {
 		in.drop(l, why)
 		return address{}, false
 	}
@@ -289,8 +289,8 @@ func (v *virtual) where(a address) string {
 	return "{" + strings.Join(on, ", ") + "}"
 }
 
-// ineligible says why an address can't be one that moves between machines; "" when it can.
-func ineligible(p netip.Prefix) string {
+// whyNotMovable says why an address can't move between machines, or is "" if it can.
+func whyNotMovable(p netip.Prefix) string {
 	a := p.Addr()
 	switch {
 	case a.IsUnspecified() || a.IsMulticast() || a.IsLoopback() || a == netip.AddrFrom4([4]byte{255, 255, 255, 255}):

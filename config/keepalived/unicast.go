@@ -114,7 +114,8 @@ func taken(known map[string]netip.Addr, a netip.Addr) bool {
 	return false
 }
 
-// addUnknownPeer adds a peer of whom there is no file: the same virtual router at another address.
+// addUnknownPeer adds a peer whose file was not given, as the same virtual router at another
+// address.
 func (c *cluster) addUnknownPeer(v *virtual, a netip.Addr, known map[string]netip.Addr) {
 	in := v.first()
 	name := ""

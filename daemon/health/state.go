@@ -17,7 +17,7 @@ const (
 
 func (s State) String() string { return [...]string{"unknown", "good", "bad"}[s] }
 
-// CheckState is how a check stands.
+// CheckState is the current state of one health check.
 type CheckState struct {
 	Name   string
 	State  State

@@ -76,7 +76,7 @@ func NewCounters(adverts func() []Adverts) *Counters {
 	return c
 }
 
-// Renewal counts a beat.
+// Renewal counts a lease renewal by its outcome.
 func (c *Counters) Renewal(outcome string, took time.Duration) {
 	c.renewals.WithLabelValues(outcome).Inc()
 	if outcome == "agreed" {

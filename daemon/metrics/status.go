@@ -36,18 +36,20 @@ var (
 	pause     = desc("solevip_maintenance_remaining_seconds", "Time until automatic fencing resumes; 0 without a maintenance.")
 	certEnds  = desc("solevip_certificate_expiration_timestamp_seconds", "When this node's certificate for a section of the configuration expires, or its CA's, if that is earlier.", "section")
 
-	nodeRenewal = desc("solevip_node_beat_age_seconds", "Time since this node saw a node renew its lease; +Inf when it never did. Not shown without a ledger.", "node")
-	nodeFenced  = desc("solevip_node_fenced", "1 when the node was fenced or confirmed dead, and has not rebooted since.", "node")
-	nodeBarred  = desc("solevip_node_barred", "1 when the node came back after a fence and waits to be unfenced.", "node")
-	nodeIdle    = desc("solevip_node_standby", "1 while an operator has taken the node out of service.", "node")
-	drainLock   = desc("solevip_drain_lock_held", "1 while the node has the lock of solevip node drain.", "node")
-	drainStuck  = desc("solevip_drain_stuck", "1 while the node keeps that lock after a failure, or for too long.", "node")
-	nodePath    = desc("solevip_node_fence_path_ok", "1 when some level of the node's fence devices would work, by this node's last check.", "node")
-	nodeDog     = desc("solevip_node_watchdog_armed", "1 when the node's hardware watchdog is armed and its reset would be evidence. Not shown for a node without one.", "node")
-	deviceOK    = desc("solevip_fence_device_ok", "1 when the device answered this node's last check as it should.", "node", "level", "device")
-	deviceAge   = desc("solevip_fence_device_check_age_seconds", "Time since this node's last check of the device.", "node", "level", "device")
+	nodeRenewalAge = desc("solevip_node_beat_age_seconds",
+		"Time since this node saw a node renew its lease; +Inf when it never did. Not shown without a ledger.", "node")
+	nodeFenced = desc("solevip_node_fenced", "1 when the node was fenced or confirmed dead, and has not rebooted since.", "node")
+	nodeBarred = desc("solevip_node_barred", "1 when the node came back after a fence and waits to be unfenced.", "node")
+	nodeIdle   = desc("solevip_node_standby", "1 while an operator has taken the node out of service.", "node")
+	drainLock  = desc("solevip_drain_lock_held", "1 while the node has the lock of solevip node drain.", "node")
+	drainStuck = desc("solevip_drain_stuck", "1 while the node keeps that lock after a failure, or for too long.", "node")
+	nodePath   = desc("solevip_node_fence_path_ok", "1 when some level of the node's fence devices would work, by this node's last check.", "node")
+	nodeDog    = desc("solevip_node_watchdog_armed", "1 when the node's hardware watchdog is armed and its reset would be evidence. Not shown for a node without one.", "node")
+	deviceOK   = desc("solevip_fence_device_ok", "1 when the device answered this node's last check as it should.", "node", "level", "device")
+	deviceAge  = desc("solevip_fence_device_check_age_seconds", "Time since this node's last check of the device.", "node", "level", "device")
 
-	servedRenewal = desc("solevip_served_beat_age_seconds", "Time since an arbiter saw a lease renewal by a node of a cluster that it serves.", "served", "node")
+	servedRenewalAge = desc("solevip_served_beat_age_seconds",
+		"Time since an arbiter saw a lease renewal by a node of a cluster that it serves.", "served", "node")
 
 	groupInfo     = desc("solevip_group_info", "The group's protection; always 1.", "group", "protection")
 	groupVerdict  = desc("solevip_group_verdict", "1 for the verdict on the group: whether it is up, and another member can take over.", "group", "verdict")
@@ -154,7 +156,7 @@ func (g gauges) status(s api.Status) {
 	for _, c := range s.Served {
 		for _, n := range c.Nodes {
 			if n.RenewalAgeMS >= 0 {
-				g.value(servedRenewal, seconds(n.RenewalAgeMS), c.Cluster, n.Name)
+				g.value(servedRenewalAge, seconds(n.RenewalAgeMS), c.Cluster, n.Name)
 			}
 		}
 	}
@@ -219,7 +221,7 @@ func (g gauges) machine(n api.Machine, ledger bool) {
 		if n.RenewalAgeMS >= 0 {
 			age = seconds(n.RenewalAgeMS)
 		}
-		g.value(nodeRenewal, age, n.Name)
+		g.value(nodeRenewalAge, age, n.Name)
 		g.truth(nodeFenced, n.Fenced, n.Name)
 		g.truth(nodeBarred, n.Barred, n.Name)
 		g.truth(nodeIdle, n.OutOfService != "", n.Name)

@@ -12,20 +12,21 @@ import (
 
 // Teller turns facts into events: what is new about them, each once. It belongs to one goroutine.
 type Teller struct {
-	cluster, node, runID string
-	count                uint64
-	groups               map[string]api.Group
-	unprotected          map[string]string
-	fences               map[api.Fence]bool // that are known; nil before the first look
-	failed               map[string]api.Fence
-	quorum, lost         bool
+	cluster, node, instance string
+	count                   uint64
+	groups                  map[string]api.Group
+	unprotected             map[string]string
+	fences                  map[api.Fence]bool // that are known; nil before the first look
+	failed                  map[string]api.Fence
+	quorum, lost            bool
 	verdicts
 }
 
-// NewTeller is for one life of a node's daemon: life is different for each, so that no key comes twice.
-func NewTeller(cluster, node, runID string) *Teller {
+// NewTeller returns a teller for one run of a node's daemon. instance must differ between runs, so
+// that no key is used twice.
+func NewTeller(cluster, node, instance string) *Teller {
 	return &Teller{
-		cluster: cluster, node: node, runID: runID,
+		cluster: cluster, node: node, instance: instance,
 		groups: map[string]api.Group{}, unprotected: map[string]string{}, failed: map[string]api.Fence{},
 		verdicts: verdicts{incidents: map[string]Incident{}, watches: map[string]*watch{}},
 	}
@@ -37,7 +38,7 @@ func (t *Teller) Know(g api.Group) { t.groups[g.Name] = g }
 // event completes an event.
 func (t *Teller) event(at time.Time, e Event) Event {
 	t.count++
-	e.Key = fmt.Sprintf("%s/%s/%d/%s.%s.%d", t.cluster, e.Group, e.Epoch, t.node, t.runID, t.count)
+	e.Key = fmt.Sprintf("%s/%s/%d/%s.%s.%d", t.cluster, e.Group, e.Epoch, t.node, t.instance, t.count)
 	e.At, e.Cluster, e.Node = at, t.cluster, t.node
 	return e.fit()
 }

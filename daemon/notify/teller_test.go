@@ -96,7 +96,7 @@ func TestTeller(t *testing.T) {
 	}
 }
 
-func TestAnotherRunIDHasOtherKeys(t *testing.T) {
+func TestAnotherRunOfTheDaemonHasOtherKeys(t *testing.T) {
 	a, b := NewTeller("orders", "db2", "x1").Alarm(noon, "", "x"), NewTeller("orders", "db2", "x2").Alarm(noon, "", "x")
 	if a.Key == b.Key {
 		t.Errorf("both have %s", a.Key)

@@ -248,8 +248,8 @@ func TestEveryWorthHasItsReason(t *testing.T) {
 	}
 }
 
-// An agent that nobody has looked at may do the work, and its word alone proves nothing.
-func TestAnOutsiderIsBelievedOnlyAfterItSwitchedOff(t *testing.T) {
+// An agent that is not in the table may fence, but its report of off alone proves nothing.
+func TestAnUnknownAgentIsBelievedOnlyAfterItSwitchedOff(t *testing.T) {
 	power := filepath.Join(t.TempDir(), "power")
 	d := scripted(t, `case $in in *action=off) echo off >`+power+`; echo 'Success: Powered OFF'; exit 0;; esac
 grep -q off `+power+` && { echo 'Status: OFF'; exit 2; }; exit 0`)

@@ -21,7 +21,7 @@ const (
 	unexamined    = "solevip doesn't know this agent, or which states it reports as off"
 )
 
-// unknownAgent is an agent that isn't in the table.
+// unknownAgent is the entry for any agent that isn't in the table.
 var unknownAgent = worth{doubt: unexamined, better: "an agent that docs/fencing.md lists, or another device"}
 
 // worths has the agents of fence-agents 4.12.1 (Debian 12) and those that came later, by their source.

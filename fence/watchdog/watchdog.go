@@ -75,7 +75,8 @@ func New(path string, timeout time.Duration) *Watchdog {
 	return &Watchdog{path: path, timeout: timeout, driver: system{}}
 }
 
-// Inspect says what would keep the device from being armed, as far as it can be told without opening it, which arms it.
+// Inspect says what would keep the device from being armed. It finds only what shows without
+// opening the device, because opening arms it.
 func (w *Watchdog) Inspect() error {
 	if _, err := os.Stat(w.path); err != nil {
 		return opening(w.path, err)

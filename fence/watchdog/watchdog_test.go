@@ -230,8 +230,9 @@ func TestWhatIsNotArmed(t *testing.T) {
 	}
 }
 
-// Opening a device that can't be stopped is the last thing to do with it, so all must be known before.
-func TestOneThatCannotBeStoppedIsInspectedFirst(t *testing.T) {
+// A device that can't be stopped stays armed once it is opened, so every check must come before
+// that.
+func TestADeviceThatCannotBeStoppedIsInspectedFirst(t *testing.T) {
 	for name, alter := range map[string]func(m *machine){
 		"its shortest time is too long": func(m *machine) { m.least = 2 },
 		"its shortest time is unknown":  func(m *machine) { m.least = 0 },

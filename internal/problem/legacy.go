@@ -67,8 +67,8 @@ func LegacyFenceCauses(detail string) FenceCauses {
 	return ListFenceCauses(all...)
 }
 
-// These are a beat's notes on a database server that is up and reports no life. The ledger stores
-// them, so the words must stay.
+// A renewal has one of these notes on a database server that is up and reports no run ID. The
+// ledger stores them, so the words must stay.
 const (
 	NoteErrant   = "it has transactions that the writer lacks"
 	NoteDetached = "it was detached; solevip db init sets it up again"

@@ -9,8 +9,8 @@ import (
 // Each gets a context with the deadline of its [Timing], and returns within about a second of the
 // context's end, even on a dead disk.
 //
-// Only Inspect is believed. Start and Stop run their programs by proc.Run with the given context, so
-// that proc.Stuck finds a killed program whose system call may still take effect.
+// Only Inspect proves a state. Start and Stop run their programs by proc.Run with the given
+// context, so that proc.Stuck finds a killed program whose system call may still take effect.
 //
 // Errors and reasons are one line for people, without the item's name and without secrets.
 type Item interface {

@@ -58,7 +58,7 @@ func Follow(o Options) (*Follower, error) {
 	return f, nil
 }
 
-// Refresh compares the interface with what it was, and listens anew if that is needed.
+// Refresh compares the interface with what it was, and reopens the socket if needed.
 func (f *Follower) Refresh() {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -52,6 +52,6 @@ func Watch(ctx context.Context, log *slog.Logger, virtual func(netip.Addr) bool,
 	}
 }
 
-// The interfaces are looked at even when the kernel said nothing: soon after a change, and then less and
-// less often, because that lists all their addresses.
+// The interfaces are checked even without an event from the kernel. That happens soon after a
+// change, and then less and less often, because a check lists all their addresses.
 const refreshPause, longestRefreshPause = 2 * time.Second, 30 * time.Second

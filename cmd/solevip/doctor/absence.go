@@ -30,7 +30,7 @@ type Other struct {
 	Fence   Fence     // zero if no device was checked
 }
 
-// NodeState is what is to be said of another node, once the ledger and all trials are put together.
+// NodeState is the conclusion about another node, from the ledger and all trials together.
 type NodeState struct {
 	Node string
 	// Findings replace those of its paths and of its fence devices.

@@ -60,7 +60,7 @@ func TestPlatform(t *testing.T) {
 }
 
 // The primary leaves the readers' group to its standby, but takes it when that is gone.
-func TestPrimaryIsNotIneligibleForReaders(t *testing.T) {
+func TestPrimaryIsEligibleForReaders(t *testing.T) {
 	var r report
 	r.Node, r.Groups = "db1", []api.Group{{Name: "readers", Role: "fault", Reason: "db2 serves the readers"}}
 	says(t, r.ineligible(), "warning group readers: this node can't take over now...")

@@ -17,7 +17,7 @@ import (
 type Network interface {
 	// Ask sends one probe for each address.
 	Ask(groups ...string) error
-	// AddressConflicts delivers each other host that says it has one of them, until ctx ends.
+	// AddressConflicts delivers each other host that claims a probed address, until ctx ends.
 	AddressConflicts(ctx context.Context, deliver func(group string, s claim.AddressConflict)) error
 }
 

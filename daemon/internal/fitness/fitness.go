@@ -78,8 +78,8 @@ func Assess(cl *snapshot.Cluster, f Facts) problem.Problem {
 	return replica
 }
 
-// Manager names the program, such as Patroni, that would make the local node fit by promoting its
-// replica. It is "" unless that is all that [Assess] has found.
+// Manager names the program, such as Patroni, that would make the local node eligible by promoting
+// its replica. It is "" unless that is all that [Assess] has found.
 func Manager(ineligible problem.Problem, checks []health.CheckState) string {
 	for _, c := range checks {
 		if ineligible.Code == problem.NotPromoted && c.Manager != "" {
@@ -106,7 +106,7 @@ func linkFault(now time.Duration, routers []snapshot.Router) string {
 	return ""
 }
 
-// OutOfService says that an operator took a node out of service, or is "".
+// OutOfService returns the message that an operator took a node out of service, or "".
 func OutOfService(r arbiter.Record, node string) string {
 	if why := r.Nodes[node].OutOfService; why != "" {
 		return problem.NewNodeOutOfService(node, why).What

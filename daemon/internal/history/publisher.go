@@ -20,7 +20,7 @@ type Publisher struct {
 	failures *Failures
 
 	dueAt      time.Duration    // when the findings are compared with the ledger's again
-	comparedAt time.Duration    // when they were compared last
+	comparedAt time.Duration    // when the findings were last compared
 	busy       bool             // a proposal is under way
 	changes    []arbiter.Change // not proposed yet
 	unsure     arbiter.History  // proposed, and not agreed yet
@@ -92,7 +92,7 @@ func (p *Publisher) Observe(cl *snapshot.Cluster, w *Stopwatch, group string, se
 	return ended
 }
 
-// lateRenewals is more beats than a node has under way when the ledger stops.
+// lateRenewals exceeds the number of renewals that a node can have under way when the ledger stops.
 const lateRenewals = 8
 
 // missed reports whether the group may have been up while this node was without the ledger, or its

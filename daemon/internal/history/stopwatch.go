@@ -30,7 +30,7 @@ type sighting struct {
 	formerRuns bool
 	// unclean is why the node that lost the group last could not stop it, or "".
 	unclean arbiter.Unclean
-	// lateRenewal says that the holder's last beat may be much older than the pulse shows.
+	// lateRenewal says that the holder's last renewal may be much older than the pulse shows.
 	lateRenewal bool
 	fences      []arbiter.Fence
 }

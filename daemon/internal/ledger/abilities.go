@@ -11,8 +11,8 @@ import (
 type Abilities struct {
 	// StepDown hands this node's leadership to another node, if possible.
 	StepDown func(ctx context.Context)
-	// RenewalTimeout is how long to wait for the answer to the next beat, at arbiters that may be slow
-	// because they serve many clusters.
+	// RenewalTimeout is how long to wait for the answer to the next renewal, at arbiters that may
+	// be slow because they serve many clusters.
 	RenewalTimeout func() time.Duration
 	// Served lists the other clusters whose ledgers this node keeps.
 	Served func() []api.Served

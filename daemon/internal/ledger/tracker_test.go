@@ -10,23 +10,23 @@ import (
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 )
 
-// An operator's request may come between a record and its delivery: it must not quote a beat that
-// nobody watched.
+// An operator's request may come between a record and its delivery. It must not quote a renewal
+// that no machine has seen.
 func TestARenewalIsNotedWithItsRecord(t *testing.T) {
 	l := NewTracker(snapshot.Cluster{TTL: 3 * time.Second})
-	renewal := func(n uint64) arbiter.Record {
+	recordAt := func(n uint64) arbiter.Record {
 		return arbiter.Record{Index: n, Nodes: map[string]arbiter.Node{"db2": {Boot: arbiter.Boot{Node: "db2"}, Renewals: n}}}
 	}
-	l.Learn(time.Second, renewal(1))
+	l.Learn(time.Second, recordAt(1))
 	earlier := l.Snapshot(time.Second)
-	l.Learn(time.Minute, renewal(2))
+	l.Learn(time.Minute, recordAt(2))
 	if earlier.Record.Index != 1 || earlier.Pulses["db2"].At != time.Second {
 		t.Error("a later record has changed a snapshot")
 	}
 	if at := l.Snapshot(0).SilentAt("db2"); at < time.Minute {
 		t.Errorf("silent at %v, and it beat at 1m", at)
 	}
-	if l.Learn(time.Hour, renewal(1)) || l.Record().Index != 2 || l.Snapshot(time.Hour).Renews("db2") {
+	if l.Learn(time.Hour, recordAt(1)) || l.Record().Index != 2 || l.Snapshot(time.Hour).Renews("db2") {
 		t.Error("an older record that comes late is news")
 	}
 }

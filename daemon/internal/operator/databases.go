@@ -175,7 +175,8 @@ func refuseUnconfirmed(cl *snapshot.Cluster, c arbiter.AcceptLoss, configured ar
 	}
 }
 
-// silentPrimary returns the node that the ledger has as the open primary if it is silent, or else "".
+// silentPrimary returns the node that the ledger has as the promoted primary if it is silent, or
+// else "".
 func silentPrimary(cl *snapshot.Cluster, group string) string {
 	g := cl.Record.Groups[group]
 	if g.Writes() && cl.Silent(g.Holder.Node) {
@@ -296,7 +297,8 @@ func (q *Databases) Vouch(ctx context.Context, req api.VouchRequest) error {
 	return nil
 }
 
-// Errant shows the rows and statements that the status leaves out. Only the control socket asks.
+// Errant returns the rows and statements of errant transactions, which the status leaves out. Only
+// the control socket asks for them.
 func (q *Databases) Errant(ctx context.Context, req api.ErrantRequest) (a api.ErrantAnswer, err error) {
 	keeper, err := q.keeperNamed(ctx, req.Group)
 	if err != nil {

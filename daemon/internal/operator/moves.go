@@ -469,7 +469,7 @@ func askAgain(group string) string {
 	return "nothing has moved; wait for the cause to clear, or fix it, and try again; see " + problem.Solevip("db", "status", group)
 }
 
-// OutOfService takes a node out of service, or back into it.
+// OutOfService takes a node out of service, or puts it back in service.
 func (q *Moves) OutOfService(ctx context.Context, req api.OutOfServiceRequest) error {
 	if !q.Client.HasLedger() {
 		return &api.Error{What: "no group of this cluster has a ledger, so a node can't be marked out of service", Hint: "stop the daemon on " + req.Node}

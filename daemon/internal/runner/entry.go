@@ -63,10 +63,11 @@ func (e *entry) active() bool { return e.known == service.Running || e.known == 
 // present reports whether something of the item was last seen to exist.
 func (e *entry) present() bool { return e.active() || e.known == service.Failed }
 
-// inspectAgain is the pause before a look that confirms another.
+// inspectAgain is the pause before a second inspection that confirms the first.
 const inspectAgain = 250 * time.Millisecond
 
-// inspect asks the item once, within a time limit. An interrupted look is Unknown, and is not stored.
+// inspect asks the item for its state once, within a time limit. If it is interrupted, the state is
+// Unknown, and is not stored.
 func (e *entry) inspect(ctx context.Context, expected service.State) service.State {
 	if ctx.Err() != nil {
 		return service.Unknown

@@ -16,8 +16,8 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// paired is what db1 knows of a database that it writes, with db2 as its standby. Nobody was
-// seen to beat yet.
+// paired is db1's snapshot as the primary of a database, with db2 as its standby. It has not seen
+// any node renew yet.
 func paired(standby proof.Facts) (*snapshot.Snapshot, *snapshot.Group) {
 	snap := snapshottest.New(arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db1"), Data: arbiter.Data{Primary: "db1", Epoch: 1, Standby: "db2", RunID: "life"}})
 	cl := snap.Cluster

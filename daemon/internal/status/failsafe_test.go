@@ -13,7 +13,7 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// leased is a lease group in a working ledger. db2 has these successors, and these nodes beat.
+// leased is a lease group in a working ledger. db2 has these successors, and these nodes renew.
 func leased(in arbiter.Group, successors arbiter.Successors, renewing ...string) *snapshot.Snapshot {
 	snap := snapshottest.New(in)
 	cl, g := snap.Cluster, snap.Group("db")

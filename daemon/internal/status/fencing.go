@@ -196,8 +196,8 @@ func unidentified(cl *snapshot.Cluster) (out []api.Problem) {
 			_, recorded := cl.Record.Devices[n.Name][h.Device]
 			return h.Identity != "" && h.Err == nil && !recorded
 		}
-		_, renewal := cl.Pulses[n.Name]
-		away := renewal && cl.Presence(n.Name) < verdict.IsAwaited // its test has to wait
+		_, hasPulse := cl.Pulses[n.Name]
+		away := hasPulse && cl.Presence(n.Name) < verdict.IsAwaited // its test has to wait
 		checks := cl.Paths[n.Name].Checks
 		untried := slices.IndexFunc(checks, func(c snapshot.DeviceCheck) bool {
 			return c.Health.TrialKey != "" && cl.Record.Devices[n.Name][c.Health.TrialKey].Identity != snapshot.TrialPassed

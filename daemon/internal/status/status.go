@@ -98,7 +98,7 @@ func nodeStatus(snap *snapshot.Snapshot, n snapshot.Node, own *claim.WatchdogVie
 // wrote them and still beats.
 func findingsOf(snap *snapshot.Snapshot, node string) *api.Findings {
 	cl := snap.Cluster
-	if _, renewal := cl.Pulses[node]; !renewal || cl.Record.Nodes[node].Fenced || cl.Silent(node) {
+	if _, hasPulse := cl.Pulses[node]; !hasPulse || cl.Record.Nodes[node].Fenced || cl.Silent(node) {
 		return nil
 	}
 	f := findings.Of(&cl.Record, node)

@@ -20,8 +20,8 @@ type item struct {
 	m    *Manager
 	env  service.Env
 	name string
-	// stopped holds from a successful Stop to the next Inspect. That Inspect must confirm the stop even if
-	// the unit was masked or uninstalled while it ran.
+	// stopped is true from a successful Stop to the next Inspect. That Inspect must confirm the
+	// stop even if the unit was masked or uninstalled while it ran.
 	stopped bool
 }
 

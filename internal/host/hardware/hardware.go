@@ -20,7 +20,7 @@ type Machine struct {
 	Virtual bool
 }
 
-// Inspect reads the files below /proc and /sys, from the root.
+// Inspect identifies the machine from /proc and /sys. files is the root file system.
 func Inspect(files fs.FS) Machine {
 	f := folder{files}
 	if f.virtual() {

@@ -98,7 +98,8 @@ func checkOwner(path string, info fs.FileInfo, as User) error {
 	return nil
 }
 
-// checkForeignOwner refuses what belongs to another user, unless nobody in this container can be that user.
+// checkForeignOwner refuses a path that belongs to another user, unless no process in this
+// container can be that user.
 func checkForeignOwner(path string, uid uint32) error {
 	switch outside, surely, perhaps := OutsideUser(); {
 	case uid == outside && surely:

@@ -20,8 +20,8 @@ import (
 
 // TestMain plays a daemon that runs a program, when it is told to.
 func TestMain(m *testing.M) {
-	if runID := os.Getenv("SOLEVIP_TEST_LIFE"); runID != "" {
-		live(runID)
+	if role := os.Getenv("SOLEVIP_TEST_LIFE"); role != "" {
+		live(role)
 	}
 	if dir := os.Getenv("SOLEVIP_TEST_DAEMON"); dir != "" {
 		if _, err := EndLeftovers(dir); err != nil {

@@ -12,10 +12,11 @@ import (
 	"time"
 )
 
-// live is a process that another one takes the place of. The first leaves a child and an open file behind; the second tells what it finds.
-func live(runID string) {
+// live runs a process that another one replaces. In the role "first", it leaves a child and an open
+// file behind. The second process reports what it finds.
+func live(role string) {
 	dir := os.Getenv("SOLEVIP_TEST_DAEMON")
-	if runID == "first" {
+	if role == "first" {
 		child := exec.Command("sleep", "0.01")
 		detach(child)
 		_, err := syscall.Open("/dev/null", syscall.O_RDONLY, 0) // not marked to be closed
@@ -47,7 +48,7 @@ func live(runID string) {
 		time.Sleep(time.Millisecond)
 	}
 	res, err := Run(context.Background(), Command{Path: os.Getenv("SOLEVIP_TEST_PROGRAM"), Env: Env()})
-	fmt.Printf("process %s is %d; children %v; %s%v\n", runID, os.Getpid(), children(), res.Output, err)
+	fmt.Printf("process %s is %d; children %v; %s%v\n", role, os.Getpid(), children(), res.Output, err)
 	os.Exit(0)
 }
 

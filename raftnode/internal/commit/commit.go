@@ -68,7 +68,7 @@ type Committer struct {
 	starts   *election.StartWait
 	logLimit *logging.Limiter
 
-	// Beats have their own batcher, so that they never wait behind thousands of takes.
+	// Renewals have their own batcher, so that they never wait behind thousands of takes.
 	renewals, commands *proposal.Batcher
 }
 

@@ -51,27 +51,27 @@ type Machine struct {
 type ledger struct {
 	name    string
 	record  arbiter.Record
-	renewed map[string]renewals // by node
+	renewed map[string]renewalTimes // by node
 }
 
-// renewals records when a node's beats were applied. No grant depends on these times.
-type renewals struct {
+// renewalTimes records when a node's renewals were applied. No grant depends on these times.
+type renewalTimes struct {
 	last  time.Time
-	since time.Time // since then, every gap between beats was shorter than the node's ttl
+	since time.Time // since then, every gap between renewals was shorter than the node's ttl
 }
 
-func (r renewals) with(at time.Time, ttl time.Duration) renewals {
+func (r renewalTimes) with(at time.Time, ttl time.Duration) renewalTimes {
 	if at.Sub(r.last) >= ttl {
-		return renewals{at, at}
+		return renewalTimes{at, at}
 	}
-	return renewals{at, r.since}
+	return renewalTimes{at, r.since}
 }
 
 // New returns a machine without records.
 func New(o Options) *Machine {
 	return &Machine{
 		opt: o, started: time.Now(),
-		ledgers: map[string]*ledger{proposal.Own: {renewed: map[string]renewals{}}},
+		ledgers: map[string]*ledger{proposal.Own: {renewed: map[string]renewalTimes{}}},
 	}
 }
 
@@ -165,7 +165,7 @@ func (m *Machine) timeOf(l *raft.Log) time.Time {
 func (m *Machine) ledger(name string) *ledger {
 	s := m.ledgers[name]
 	if s == nil {
-		s = &ledger{name: name, renewed: map[string]renewals{}}
+		s = &ledger{name: name, renewed: map[string]renewalTimes{}}
 		m.ledgers[name] = s
 	}
 	return s
@@ -209,7 +209,7 @@ func (m *Machine) HasTenants() bool {
 type Tenant struct {
 	Cluster     string
 	Record      arbiter.Record
-	LastRenewal map[string]time.Time // lacks the nodes without an applied beat since the start
+	LastRenewal map[string]time.Time // lacks the nodes without an applied renewal since the start
 }
 
 // Tenants returns the tenants that have a record, sorted by name.

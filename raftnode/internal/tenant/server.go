@@ -63,8 +63,8 @@ type Server struct {
 	broadcaster *broadcaster
 	relay       relay
 
-	// With few nodes, beats and other commands have a batcher each, so beats never queue behind
-	// bulk commands. With many nodes, all requests are served in rounds.
+	// With few nodes, renewals and other commands have a batcher each, so renewals never queue
+	// behind bulk commands. With many nodes, all requests are served in rounds.
 	renewals, commands *proposal.Batcher
 	rounds             *rounds
 }

@@ -24,14 +24,15 @@ type node struct {
 	follows                                             time.Duration // zero: never
 	standby, restored, restartsInVain                   bool
 	untrusted, keep                                     bool
-	stopNoted                                           bool          // the unit has the note of a stop
-	overloaded, missesCheck                             bool          // an overloaded one misses the look after it has listed its databases
-	copying                                             time.Duration // how long a copy takes
-	primary, serverVersion                              string
-	failed, errant                                      string // of the daemon's attempt to replicate
-	broken                                              error  // why the server's own replication has stopped
-	acceptLoss                                          func(*node) error
-	plan                                                database.Plan
+	stopNoted                                           bool // the unit has the note of a stop
+	// With missesCheck, an overloaded server misses the check after it has listed its databases.
+	overloaded, missesCheck bool
+	copying                 time.Duration // how long a copy takes
+	primary, serverVersion  string
+	failed, errant          string // of the daemon's attempt to replicate
+	broken                  error  // why the server's own replication has stopped
+	acceptLoss              func(*node) error
+	plan                    database.Plan
 }
 
 const never = 1000 * time.Hour

@@ -19,7 +19,7 @@ import (
 type Plan struct {
 	Node             string             `json:"node"`
 	Steps            []string           `json:"steps"`
-	Primary          string             `json:"writer,omitempty"` // the node that has the data; "" when nobody said yet
+	Primary          string             `json:"writer,omitempty"` // the node that has the data; "" until one is chosen
 	Databases        []database.Content `json:"databases"`        // of this server
 	PrimaryDatabases []database.Content `json:"writer_databases"`
 	Lost             []string           `json:"lost,omitempty"` // by the copy
@@ -81,8 +81,9 @@ func (i Init) inspect(ctx context.Context, plan *Plan, p database.Plan, d *api.D
 	plan.Lost = plan.losses(dbstatus.Errant(d.Server))
 }
 
-// losses names what a copy takes out of the server. Extra are transactions that the writer is known to lack.
-func (p Plan) losses(extra string) (out []string) {
+// losses names what a copy takes out of the server. errant are transactions that the primary is
+// known to lack.
+func (p Plan) losses(errant string) (out []string) {
 	for _, c := range p.Databases {
 		text := fmt.Sprintf("database %s (%s)", c.Name, printable.Size(c.Bytes))
 		switch {
@@ -94,7 +95,7 @@ func (p Plan) losses(extra string) (out []string) {
 		}
 		out = append(out, text)
 	}
-	if extra != "" {
+	if errant != "" {
 		out = append(out, "errant transactions, which "+p.Primary+" doesn't have: solevip db extra "+p.group+" shows them")
 	}
 	return append(out, "the accounts of this server, which are replaced by those of "+p.Primary)

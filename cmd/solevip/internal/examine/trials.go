@@ -26,7 +26,7 @@ import (
 
 const (
 	statusPause = 200 * time.Millisecond
-	// maxRenewalWait bounds the wait for a beat, where the ttl is very long.
+	// maxRenewalWait bounds the wait for a renewal, where the ttl is very long.
 	maxRenewalWait = 30 * time.Second
 )
 

@@ -37,7 +37,7 @@ func Group(name string, protection arbiter.Protection, members ...string) *snaps
 	return &snapshot.Group{Name: name, LedgerName: name, Config: c, Machine: claim.View{Role: claim.Backup}}
 }
 
-// Renew advances the clock, and lets some nodes beat.
+// Renew advances the clock, and renews the leases of some nodes.
 func Renew(cl *snapshot.Cluster, now time.Duration, nodes ...string) {
 	for _, name := range nodes {
 		n := cl.Record.Nodes[name]

@@ -29,8 +29,9 @@ const (
 	failuresToReport = 3
 )
 
-// Try probes a node's successor once, without a daemon. The failure is zero if the successor answers; for the
-// obstacle see [promise.Client.Check]. An error means that the node's certificate can't be used.
+// Try probes a node's successor once, without a daemon. The failure is zero if the successor
+// answers; for the obstacle see [promise.Client.Check]. An error means that the node's certificate
+// can't be used.
 func Try(
 	ctx context.Context, conf config.Config, node, successor string,
 ) (failure api.Problem, obstacle string, _ error) {
@@ -110,10 +111,10 @@ func (p *prober) run(ctx context.Context, d ledgerView) {
 // isNews reports whether the heir has sent a beat since a time, and no other problem names its port.
 func (p *prober) isNews(ctx context.Context, d ledgerView, since time.Time) bool {
 	s, err := d.Status(ctx)
-	renewals := slices.ContainsFunc(s.Nodes, func(n api.Machine) bool {
+	isRenewing := slices.ContainsFunc(s.Nodes, func(n api.Machine) bool {
 		return n.Name == p.successor && !n.Silent && !n.Fenced && n.RenewalAgeMS >= 0 && n.RenewalAgeMS < time.Since(since).Milliseconds()
 	})
-	return err == nil && s.Quorum && renewals && !Explained(s, p.successor)
+	return err == nil && s.Quorum && isRenewing && !Explained(s, p.successor)
 }
 
 // Explained reports whether the status already says why a successor's port doesn't answer.
