@@ -28,25 +28,26 @@ func (b *busy) Check(context.Context) dbstate.State {
 }
 
 func (b *busy) CatchUp(context.Context) (dbstate.State, error) {
-	b.done = append(b.done, "complete")
+	b.done = append(b.done, "catch-up")
 	return b.state, nil
 }
 
 func (b *busy) Promote(context.Context, bool) error {
-	b.done = append(b.done, "open")
+	b.done = append(b.done, "promote")
 	return nil
 }
 
-func TestADetachDoesNotCloseABusyPrimary(t *testing.T) {
+func TestADetachDoesNotDemoteABusyPrimary(t *testing.T) {
 	for name, row := range map[string]struct {
 		silent time.Duration
 		state  dbstate.State
 		done   []string
 		fails  bool
 	}{
-		"an open one is left alone": {3 * time.Second, open, nil, false},
-		"a closed one is opened":    {3 * time.Second, dbstate.State{Up: true}, []string{"complete", "open"}, false},
-		"one that hangs is named":   {time.Hour, open, nil, true},
+		"a writable one is left alone": {3 * time.Second, writable, nil, false},
+		"a read-only one is promoted": {3 * time.Second, dbstate.State{Up: true}, []string{"catch-up", "promote"},
+			false},
+		"one that hangs is named": {time.Hour, writable, nil, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -63,12 +64,12 @@ func TestADetachDoesNotCloseABusyPrimary(t *testing.T) {
 
 func TestAPrimaryThatMissesACheckDuringAStepKeepsTheGroup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := open
+		s := writable
 		s.Writable = false
 		b := newBench(t, 5*time.Second, s, serving)
 		b.Inherit(3)
-		b.server.fail("complete", errHangs)
-		want(t, b.after(time.Second/2), "server: complete")
+		b.server.fail("catch-up", errHangs)
+		want(t, b.after(time.Second/2), "server: catch-up")
 		b.server.missesChecks(time.Hour)
 		b.after(defaultDownAfter - control.CheckEvery)
 		if why := b.Fault(); why != "" || b.Report().Up {
@@ -81,27 +82,28 @@ func TestAPrimaryThatMissesACheckDuringAStepKeepsTheGroup(t *testing.T) {
 }
 
 func TestAPlannedMoveDoesNotKillABusyPrimary(t *testing.T) {
-	patient := []string{"server: close patient=true", "server: reopen"}
+	patient := []string{"server: demote patient=true", "server: undo-demote"}
 	for name, row := range map[string]struct {
 		before, silent time.Duration
 		done           []string
 		downAfter      time.Duration
 	}{
-		"it has missed the last look":      {2 * time.Second, 4 * time.Second, patient, defaultDownAfter},
-		"it misses the move's look":        {0, time.Second, patient, defaultDownAfter},
-		"it hangs":                         {2 * time.Second, time.Hour, []string{"server: kill"}, defaultDownAfter},
-		"it hangs, and down_after is long": {2 * time.Second, time.Hour, []string{"server: close patient=false", "server: kill"}, 12 * time.Second},
+		"it has missed the last check": {2 * time.Second, 4 * time.Second, patient, defaultDownAfter},
+		"it misses the move's check":   {0, time.Second, patient, defaultDownAfter},
+		"it hangs":                     {2 * time.Second, time.Hour, []string{"server: kill"}, defaultDownAfter},
+		"it hangs, and down_after is long": {2 * time.Second, time.Hour,
+			[]string{"server: demote patient=false", "server: kill"}, 12 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := newProving(t, time.Minute, open, serving)
-				b.prover.fail("close", errHangs)
-				b.prover.fail("start", errHangs)
+				b := newCluster(t, time.Minute, writable, serving)
+				b.seeder.fail("demote", errHangs)
+				b.seeder.fail("start", errHangs)
 				b.after(1100 * time.Millisecond)
 				b.Keeper.mu.Lock()
 				b.machine.DownAfter = row.downAfter
 				b.Keeper.mu.Unlock()
-				b.prover.missesChecks(row.silent)
+				b.seeder.missesChecks(row.silent)
 				if row.silent == time.Hour {
 					b.stalls(func(*dbstate.State) {})
 				}

@@ -18,16 +18,13 @@
 //
 // The ledger records which servers have every acknowledged commit, in [arbiter.Data]. So a standby
 // is added on the server first, and removed in the ledger first.
-//
-// Some exported names use older words: Writer for the primary, Partner for its synchronous standby,
-// Promote for promote, Close for demote, and Check for check.
 package database
 
 // Role is what a server that starts will be, as far as the ledger knows.
 type Role int
 
-// The roles. As a Replica the server gives up by itself what it has committed and no replica
-// acknowledged, as far as it can; as a Primary it keeps that.
+// The roles. A server that starts as a Replica discards, as far as it can, the commits that no
+// replica acknowledged. As a Primary it keeps them.
 const (
 	Unknown Role = iota
 	Primary

@@ -25,7 +25,7 @@ func TestADeposedPrimaryLetsNoReplyOut(t *testing.T) {
 				if err := s.k.Demote(s.Context(), time.Second, false); err != nil {
 					s.Fatal(err)
 				}
-				s.within(0, "server: close patient=false", "guard: discard")
+				s.within(0, "server: demote patient=false", "guard: discard")
 			})
 		})
 	}
@@ -47,7 +47,8 @@ func TestAPrimaryThatMayBeDeposedIsKilledPromptly(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s, start := &server{tape: &tape{}, state: open, fails: map[string]error{"close": errHangs}}, time.Now().Add(-time.Hour)
+				s, start := &server{tape: &tape{}, state: writable, fails: map[string]error{"demote": errHangs}},
+					time.Now().Add(-time.Hour)
 				k := NewKeeper(Options{Server: s, Unfenced: row.unfenced, Clock: func() time.Duration { return time.Since(start) }})
 				if row.stalls {
 					s.state.Waiting = 1

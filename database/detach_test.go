@@ -19,11 +19,11 @@ func TestADetachedServerIsLeftAlone(t *testing.T) {
 		state   dbstate.State
 		done    []string
 	}{
-		"the writer's wait ends":           {"db1", open, []string{"server: unpair"}},
-		"a closed writer is not opened":    {"db1", dbstate.State{Up: true, RunID: "life1"}, nil},
-		"a server that is down stays down": {"db1", dbstate.State{}, nil},
-		"a replica is not re-pointed":      {"db2", dbstate.State{Up: true, RunID: "life1"}, nil},
-		"a writable one is not closed":     {"db2", open, nil},
+		"the primary's wait ends":             {"db1", writable, []string{"server: disable-sync"}},
+		"a read-only primary is not promoted": {"db1", dbstate.State{Up: true, RunID: "run1"}, nil},
+		"a server that is down stays down":    {"db1", dbstate.State{}, nil},
+		"a replica is not re-pointed":         {"db2", dbstate.State{Up: true, RunID: "run1"}, nil},
+		"a writable one is not demoted":       {"db2", writable, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -44,10 +44,10 @@ func TestADetachedServerIsLeftAlone(t *testing.T) {
 	}
 }
 
-func TestAPrimaryThatIsAttachedAgainStaysOpen(t *testing.T) {
+func TestAPrimaryThatIsAttachedAgainStaysWritable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := detached("db1")
-		b := newBench(t, 5*time.Second, dbstate.State{Up: true, Writable: true, RunID: "life1"}, g)
+		b := newBench(t, 5*time.Second, dbstate.State{Up: true, Writable: true, RunID: "run1"}, g)
 		if err := b.Promote(t.Context(), 3); err != nil {
 			t.Fatal(err)
 		}

@@ -27,7 +27,7 @@ type Driver interface {
 	Replication
 	Seeder
 	Installer
-	// Abilities never change.
+	// Abilities says what this kind of server can do. The result never changes.
 	Abilities() Abilities
 	// Stop closes the driver's connections and ends its goroutines. The server keeps running.
 	Stop()
@@ -49,7 +49,7 @@ type Abilities struct {
 	MarksGaps bool
 }
 
-// Lifecycle is the parts with which a seeder or an installer restarts its own server.
+// Lifecycle has the parts with which a seeder or an installer restarts its own server.
 type Lifecycle interface {
 	Probe
 	Process
@@ -90,7 +90,7 @@ type Probe interface {
 	// Rehearse tries out what a promotion and then the clients will use, and returns what would fail.
 	// It changes no data and no setting, logs nothing for replicas, reads no table's rows, and gives
 	// up on a lock. It is called every few seconds in any role, and never beside itself, so it repeats
-	// costly parts only after a start or a change. Look sets [dbstate.State.Started] for it.
+	// costly parts only after a start or a change. Check sets [dbstate.State.Started] for it.
 	Rehearse(ctx context.Context) ([]dbstate.Finding, error)
 }
 
@@ -120,8 +120,9 @@ type Process interface {
 }
 
 // RoleChanger promotes and demotes. A failover calls CatchUp, and then Promote. A switchover calls
-// OpenStandbyWatch, which is no step, then Drain, and then Demote with patient. Reopen takes both back.
-// CommitHeartbeat may run beside any step except CatchUp, Drain, Demote and Replace.
+// OpenStandbyWatch, which is no step, then Drain, and then Demote with patient. UndoDemote takes
+// the last two back. CommitHeartbeat may run beside any step except CatchUp, Drain, Demote and
+// Replace.
 type RoleChanger interface {
 	// CatchUp stops receiving and applies all of the log that was received, also before a restart
 	// of the server. It fails rather than skip a transaction. It first demotes a writable server.
@@ -129,7 +130,7 @@ type RoleChanger interface {
 	// acknowledges nothing until the next Follow, even after a restart. A source that still writes,
 	// or hangs, must not keep it waiting.
 	CatchUp(ctx context.Context) (dbstate.State, error)
-	// Promote promotes the server. With wait, a commit ends only when a replica has it.
+	// Promote makes the server a writable primary. With wait, a commit ends only when a replica has it.
 	Promote(ctx context.Context, wait bool) error
 	// OpenStandbyWatch connects to the standby, so that the caller can wait until it has caught up.
 	OpenStandbyWatch(ctx context.Context, standby dbstate.Peer) (StandbyWatch, error)
@@ -149,8 +150,8 @@ type RoleChanger interface {
 	Demote(ctx context.Context, patient bool) error
 	// UndoDemote undoes Drain and Demote, unless the server has ended since.
 	UndoDemote(ctx context.Context) error
-	// StepDown is called on the old primary once no UndoDemote can follow. It may start work that
-	// shortens the next Follow, and doesn't wait for it.
+	// StepDown is called on the former primary once its demotion can no longer be undone. It may
+	// start work that shortens the next Follow, and doesn't wait for it.
 	StepDown(ctx context.Context)
 	// PrepareSwap is called on the successor after CatchUp, so that a replica with all of its log
 	// can connect at once. The switchover goes on if it fails.
@@ -172,7 +173,7 @@ type Replication interface {
 	// Follow makes the server a read-only replica of the primary. With standby it acknowledges what
 	// it receives. Follow first demotes a writable server. It may remove commits that the
 	// primary lacks only if they provably waited in vain for the standby, and must save them first.
-	// With any other errant transaction it keeps the data, and returns a [*Extra].
+	// With any other errant transaction it keeps the data, and returns a [*Errant].
 	// Only if none is left, or all are saved, does it return [dbstate.LogMissing].
 	// A crash of the server during Follow must not make it skip a commit that the primary has.
 	//
@@ -180,11 +181,11 @@ type Replication interface {
 	// With an Errant it stops the receiver, unless that is acknowledging to this primary and standby
 	// is set.
 	Follow(ctx context.Context, primary dbstate.Peer, standby bool) error
-	// EnableSync makes replication to one standby synchronous, without a timeout. It returns when that
-	// standby has all earlier commits. While the standby is far behind, EnableSync fails and no commit
-	// waits. After any other error, commits may or may not wait. [ErrNotInForce] asks the
-	// keeper to leave the setting in place, and to try again. [ErrNotLogged] says that
-	// the test write is missing from the log, after which no replica is trusted.
+	// EnableSync makes replication to one standby synchronous, without a timeout. It returns when
+	// that standby has all earlier commits. While the standby is far behind, EnableSync fails and
+	// no commit waits. After any other error, commits may or may not wait. [ErrNotInForce] asks the
+	// keeper to leave the setting in place, and to try again. [ErrNotLogged] says that the test
+	// write is missing from the log, after which no replica is trusted.
 	EnableSync(ctx context.Context, standby dbstate.Peer) error
 	// DisableSync makes replication asynchronous, which also releases the commits that wait now.
 	DisableSync(ctx context.Context) error

@@ -105,7 +105,7 @@ func newLedger(self arbiter.Boot) (record arbiter.Record) {
 	return record
 }
 
-// groupState is what the keeper of db1 needs to know of a record.
+// groupState returns the part of the ledger's record that the keeper of db1 needs.
 func groupState(record arbiter.Record) dbstate.GroupState {
 	group := record.Groups["orders"]
 	s := dbstate.GroupState{Self: "db1", Group: "orders", Data: group.Data, Holds: group.Writes()}

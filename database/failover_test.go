@@ -15,11 +15,11 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// ready is what a partner reports that could take over within moments.
+// ready is what a standby reports that could take over within moments.
 var ready = proof.Facts{Up: true, Source: "db1", Receiving: true, Acknowledges: true, Applying: true, Data: "D", Applied: 50, Received: 1000}
 
-// standbySays tells the keeper of a report of its standby.
-func (b *proving) standbySays(f proof.Facts, change func(*dbstate.GroupState)) {
+// standbySays passes a report from the standby to the keeper.
+func (b *cluster) standbySays(f proof.Facts, change func(*dbstate.GroupState)) {
 	g := *b.groupState.Load()
 	g.Members = slices.Clone(g.Members)
 	g.Members[1].Report.Facts, g.Members[1].Fresh = f.String(), true
@@ -30,16 +30,16 @@ func (b *proving) standbySays(f proof.Facts, change func(*dbstate.GroupState)) {
 }
 
 // stalls has heartbeats hang, and the server show a state.
-func (b *proving) stalls(change func(*dbstate.State)) {
-	b.prover.set(func() {
-		b.prover.commit = func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
-		change(&b.prover.state)
+func (b *cluster) stalls(change func(*dbstate.State)) {
+	b.seeder.set(func() {
+		b.seeder.commit = func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
+		change(&b.seeder.state)
 	})
 }
 
 func on(o dbstate.Obstacle) func(*dbstate.State) { return func(s *dbstate.State) { s.Stall.On = o } }
 
-func (b *proving) warns(code problem.Code) bool {
+func (b *cluster) warns(code problem.Code) bool {
 	return slices.ContainsFunc(b.Report().Problems, func(p dbstate.Problem) bool { return p.Code == code && p.Warns })
 }
 
@@ -66,8 +66,8 @@ func TestOnlyItsOwnFaultsMakeAPrimaryHandOver(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := newProving(t, 5*time.Second, open, serving)
-				b.prover.fail("start", errHangs)
+				b := newCluster(t, 5*time.Second, writable, serving)
+				b.seeder.fail("start", errHangs)
 				b.standbySays(ready, nil)
 				b.after(1100 * time.Millisecond)
 				b.stalls(row.state)
@@ -102,7 +102,7 @@ func TestAStalledPrimaryStaysUnlessItsStandbyDoesBetter(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := newProving(t, 5*time.Second, open, serving)
+				b := newCluster(t, 5*time.Second, writable, serving)
 				b.after(1100 * time.Millisecond)
 				b.standbySays(ready, func(g *dbstate.GroupState) {
 					f := ready
@@ -121,7 +121,7 @@ func TestAStalledPrimaryStaysUnlessItsStandbyDoesBetter(t *testing.T) {
 
 func TestAStallCountsFromTheLedgersReturn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newProving(t, 5*time.Second, open, serving)
+		b := newCluster(t, 5*time.Second, writable, serving)
 		b.after(1100 * time.Millisecond)
 		b.standbySays(ready, func(g *dbstate.GroupState) { g.CutOff = true })
 		b.stalls(on(dbstate.OnStorage))
@@ -138,11 +138,11 @@ func TestAStallCountsFromTheLedgersReturn(t *testing.T) {
 
 func TestALockBehindASilentStandbyIsTheStandbysFault(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newProving(t, 5*time.Second, open, serving)
+		b := newCluster(t, 5*time.Second, writable, serving)
 		b.after(1100 * time.Millisecond)
 		b.stalls(func(s *dbstate.State) { s.Stall.On, s.Waiting = dbstate.OnLock, 1 })
 		if did := b.after(8 * time.Second); len(did) == 0 || did[0] != "ledger: arbiter.DropStandby" {
-			t.Errorf("the writer doesn't go on alone: %q", did)
+			t.Errorf("the primary doesn't go on alone: %q", did)
 		}
 	})
 }
@@ -152,12 +152,12 @@ func TestALateHeartbeatCostsNoStandbyWhileClientsCommit(t *testing.T) {
 		dbstate.OnUnknown, dbstate.OnLock, dbstate.OnStorage, dbstate.OnServer,
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			b := newProving(t, 5*time.Second, open, serving)
+			b := newCluster(t, 5*time.Second, writable, serving)
 			b.standbySays(ready, nil)
 			b.after(1100 * time.Millisecond)
 			b.stalls(func(s *dbstate.State) { s.Stall.On, s.Waiting = obstacle, 3 })
 			for range 20 {
-				b.prover.set(func() { b.prover.state.Commits += "+" })
+				b.seeder.set(func() { b.seeder.state.Commits += "+" })
 				want(t, b.after(time.Second))
 			}
 			if why := b.Fault(); why != "" {
@@ -170,13 +170,15 @@ func TestALateHeartbeatCostsNoStandbyWhileClientsCommit(t *testing.T) {
 func TestAHeartbeatThatFailsMovesTheGroupUnlessClientsCommit(t *testing.T) {
 	for _, clients := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			b := newProving(t, 5*time.Second, open, serving)
+			b := newCluster(t, 5*time.Second, writable, serving)
 			b.standbySays(ready, nil)
 			b.after(1100 * time.Millisecond)
-			b.prover.set(func() { b.prover.commit = func(context.Context) error { return errors.New("read-only file system") } })
+			b.seeder.set(func() {
+				b.seeder.commit = func(context.Context) error { return errors.New("read-only file system") }
+			})
 			for range 15 {
 				if b.after(time.Second); clients {
-					b.prover.set(func() { b.prover.state.Commits += "+" })
+					b.seeder.set(func() { b.seeder.state.Commits += "+" })
 				}
 			}
 			if why := b.Fault(); (why == "") != clients || b.told().Committing != clients {
@@ -188,10 +190,10 @@ func TestAHeartbeatThatFailsMovesTheGroupUnlessClientsCommit(t *testing.T) {
 
 func TestACrashedPrimaryLeavesTheGroupToItsStandbyForOneTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newProving(t, 5*time.Second, open, serving)
+		b := newCluster(t, 5*time.Second, writable, serving)
 		b.standbySays(ready, nil)
 		b.after(1100 * time.Millisecond)
-		b.prover.becomes(dbstate.State{Process: dbstate.ProcessGone}, dbstate.Stop{})
+		b.seeder.becomes(dbstate.State{Process: dbstate.ProcessGone}, dbstate.Stop{})
 		want(t, b.after(control.CheckEvery))
 		if b.Fault() == "" || !b.Report().Undecided {
 			t.Fatalf("it keeps the group, or its unit may restart it: %+v", b.Report())
@@ -201,7 +203,7 @@ func TestACrashedPrimaryLeavesTheGroupToItsStandbyForOneTurn(t *testing.T) {
 		}
 		b.standbySays(ready, func(g *dbstate.GroupState) { g.Epoch, g.Holds = 0, false })
 		if want(t, b.after(control.StandbyTurn-control.CheckEvery), "server: kill"); b.Fault() == "" {
-			t.Error("it asks for the group before its partner has had its turn")
+			t.Error("it asks for the group before its standby has had its turn")
 		}
 		if b.after(3 * control.CheckEvery); b.Fault() != "" {
 			t.Errorf("nobody takes the group: %s", b.Fault())
@@ -214,7 +216,7 @@ func (s *server) KillCommand() string { return "kill -9 42" }
 func TestASilentServerIsLeftToAHumanWhereNoMoveHelps(t *testing.T) {
 	alone := serving
 	alone.Data.Standby, alone.Data.RunID = "", ""
-	for name, g := range map[string]dbstate.GroupState{"a lone writer": alone, "a replica": follows} {
+	for name, g := range map[string]dbstate.GroupState{"a lone primary": alone, "a replica": follows} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := newBench(t, 5*time.Second, dbstate.State{Process: dbstate.ProcessRuns}, g)
@@ -263,26 +265,28 @@ func TestAServerThatRecoversIsNotKilledWhenItsPromotionEnds(t *testing.T) {
 	})
 }
 
-func TestAPrimaryThatFailsToOpenKeepsItsStandby(t *testing.T) {
-	closed := dbstate.State{Up: true, RunID: "life1"}
-	full := closed
+func TestAPrimaryWhosePromotionFailsKeepsItsStandby(t *testing.T) {
+	readOnly := dbstate.State{Up: true, RunID: "run1"}
+	full := readOnly
 	full.FullDisk = "/data"
 	for name, row := range map[string]struct {
 		state dbstate.State
 		did   []string
 	}{
-		"its disk is full": {full, []string{"server: complete"}},
-		"the server refuses": {closed,
-			[]string{"server: complete", "ledger: arbiter.SetPrimary", "server: open wait=true",
+		"its disk is full": {full, []string{"server: catch-up"}},
+		"the server refuses": {readOnly,
+			[]string{"server: catch-up", "ledger: arbiter.SetPrimary", "server: promote wait=true",
 				"ledger: arbiter.AddStandby"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := newProving(t, time.Minute, open, serving)
+				b := newCluster(t, time.Minute, writable, serving)
 				b.after(1100 * time.Millisecond)
-				b.prover.set(func() { b.prover.state, b.prover.fails["open"] = row.state, errors.New("a bad setting") })
+				b.seeder.set(func() {
+					b.seeder.state, b.seeder.fails["promote"] = row.state, errors.New("a bad setting")
+				})
 				want(t, b.after(control.CheckEvery), row.did...)
-				if d := b.data(); d.Standby != "db2" || d.RunID != "life2" {
+				if d := b.data(); d.Standby != "db2" || d.RunID != "run2" {
 					t.Errorf("%+v", d)
 				}
 			})
@@ -292,10 +296,10 @@ func TestAPrimaryThatFailsToOpenKeepsItsStandby(t *testing.T) {
 
 func TestAServerThatIsTooBusyForChecksIsWellWhileHeartbeatsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newProving(t, 5*time.Second, open, serving)
+		b := newCluster(t, 5*time.Second, writable, serving)
 		b.standbySays(ready, nil)
 		b.after(1100 * time.Millisecond)
-		b.prover.becomes(dbstate.State{Process: dbstate.ProcessRuns}, dbstate.Stop{})
+		b.seeder.becomes(dbstate.State{Process: dbstate.ProcessRuns}, dbstate.Stop{})
 		if did := b.after(3 * control.LeastTolerance); b.Fault() != "" {
 			t.Errorf("%s, after %q", b.Fault(), did)
 		}
@@ -304,9 +308,9 @@ func TestAServerThatIsTooBusyForChecksIsWellWhileHeartbeatsEnd(t *testing.T) {
 
 func TestAStandbyThatOnlyReceivesIsAWitnessOfCommits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newProving(t, 5*time.Second, replica, follows)
+		b := newCluster(t, 5*time.Second, replica, follows)
 		for range 5 {
-			b.prover.set(func() { b.prover.state.Received += "+" })
+			b.seeder.set(func() { b.seeder.state.Received += "+" })
 			b.after(control.CheckEvery)
 		}
 		if !b.told().Fed {
@@ -321,16 +325,16 @@ func TestAStandbyThatOnlyReceivesIsAWitnessOfCommits(t *testing.T) {
 func TestAPrimaryLeavesNothingToAStandbyThatMayLackWrites(t *testing.T) {
 	for _, process := range []dbstate.Process{dbstate.ProcessRuns, dbstate.ProcessGone} {
 		synctest.Test(t, func(t *testing.T) {
-			b := newProving(t, 5*time.Second, open, serving)
+			b := newCluster(t, 5*time.Second, writable, serving)
 			b.standbySays(ready, nil)
 			b.after(1100 * time.Millisecond)
 			b.mu.Lock()
 			b.refuse = errHangs
 			b.mu.Unlock()
-			b.prover.set(func() { b.prover.fails["start"] = errHangs })
+			b.seeder.set(func() { b.seeder.fails["start"] = errHangs })
 			b.stalls(func(s *dbstate.State) { s.Waits = false })
 			b.after(2 * control.CheckEvery)
-			b.prover.becomes(dbstate.State{Process: process}, dbstate.Stop{})
+			b.seeder.becomes(dbstate.State{Process: process}, dbstate.Stop{})
 			if b.after(3 * control.LeastTolerance); b.data().Standby == "" || b.Fault() != "" {
 				t.Errorf("process %d: the ledger has %+v, and the fault is %q", process, b.data(), b.Fault())
 			}
@@ -340,10 +344,10 @@ func TestAPrimaryLeavesNothingToAStandbyThatMayLackWrites(t *testing.T) {
 
 func TestAHandOverDoesNotWaitUntilACrashedServerIsTakenDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newProving(t, 5*time.Second, open, serving)
+		b := newCluster(t, 5*time.Second, writable, serving)
 		b.standbySays(ready, nil)
 		b.after(1100 * time.Millisecond)
-		b.prover.becomes(dbstate.State{Process: dbstate.ProcessRuns, Hangs: true, Exiting: true}, dbstate.Stop{})
+		b.seeder.becomes(dbstate.State{Process: dbstate.ProcessRuns, Hangs: true, Exiting: true}, dbstate.Stop{})
 		if want(t, b.after(control.CheckEvery)); b.Fault() == "" || b.Demote(t.Context(), time.Second, false) != nil {
 			t.Error("it keeps the group")
 		}
@@ -354,10 +358,10 @@ func TestAHandOverDoesNotWaitUntilACrashedServerIsTakenDown(t *testing.T) {
 
 func TestASilentPrimaryIsSparedWhileItsStandbyReceivesCommits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newProving(t, 5*time.Second, open, serving)
+		b := newCluster(t, 5*time.Second, writable, serving)
 		b.after(1100 * time.Millisecond)
 		b.Keeper.mu.Lock()
-		b.machine.DownAfter = 3 * time.Second // the least, and no longer than the partner's word is old
+		b.machine.DownAfter = 3 * time.Second // the least, and no longer than the standby's word is old
 		b.Keeper.mu.Unlock()
 		fed := ready
 		fed.Fed = true
@@ -385,9 +389,9 @@ func (m meteredServer) Progress(ctx context.Context) (Progress, error) {
 func TestAloneAfterCountsFromTheFirstCommitThatWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, began := &bench{tape: &tape{}}, time.Now()
-		s := meteredServer{&heldServer{server: &server{tape: b.tape, state: open}}}
+		s := meteredServer{&heldServer{server: &server{tape: b.tape, state: writable}}}
 		b.Keeper = NewKeeper(Options{Server: s, Guard: s, AloneAfter: 5 * time.Second, Agree: b.agree, Clock: func() time.Duration { return time.Since(began) + time.Hour }})
-		g, lonely := serving, open
+		g, lonely := serving, writable
 		g.Self, g.Members, lonely.Answering = "db1", []dbstate.Member{one, two}, nil
 		b.Tell(g)
 		b.Inherit(3)
@@ -395,15 +399,15 @@ func TestAloneAfterCountsFromTheFirstCommitThatWaits(t *testing.T) {
 		b.after(1200 * time.Millisecond)
 		s.becomes(lonely, dbstate.Stop{})
 		want(t, b.after(5*time.Second), "guard: hold")
-		want(t, b.after(300*time.Millisecond), "ledger: dropstandby", "server: unpair")
+		want(t, b.after(300*time.Millisecond), "ledger: dropstandby", "server: disable-sync")
 	})
 }
 
 func TestAHeartbeatThatACrashEndedIsNoFaultOfTheRestartedServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newProving(t, time.Minute, open, serving)
+		b := newCluster(t, time.Minute, writable, serving)
 		b.after(1100 * time.Millisecond)
-		b.prover.set(func() { b.prover.commit = func(context.Context) error { return errors.New("connection lost") } })
+		b.seeder.set(func() { b.seeder.commit = func(context.Context) error { return errors.New("connection lost") } })
 		b.after(proof.Every)
 		b.stalls(func(s *dbstate.State) { s.Writable, s.RunID = false, "another" })
 		b.after(3 * control.CheckEvery)
@@ -422,11 +426,11 @@ func TestASilentPrimaryGetsItsPatienceAnewWhenItsWitnessWasInterrupted(t *testin
 		then  proof.Facts
 	}{
 		"the link breaks":              {true, cut},
-		"the partner's daemon returns": {false, ready},
+		"the standby's daemon returns": {false, ready},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := newProving(t, 5*time.Second, open, serving)
+				b := newCluster(t, 5*time.Second, writable, serving)
 				b.after(1100 * time.Millisecond)
 				b.standbySays(fed, func(g *dbstate.GroupState) { g.Members[1].Alive = row.alive })
 				b.stalls(func(s *dbstate.State) { *s = dbstate.State{Process: dbstate.ProcessRuns} })

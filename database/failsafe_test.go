@@ -26,9 +26,9 @@ func ledgerReturns(g *dbstate.GroupState) {
 }
 
 // withoutLedger plays a story of db1 after the ledger has gone.
-func withoutLedger(t *testing.T, s dbstate.State, g dbstate.GroupState, play func(*testing.T, *proving)) {
+func withoutLedger(t *testing.T, s dbstate.State, g dbstate.GroupState, play func(*testing.T, *cluster)) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newProving(t, 5*time.Second, s, g)
+		b := newCluster(t, 5*time.Second, s, g)
 		b.after(1100 * time.Millisecond)
 		other := ready
 		other.Writable = !s.Writable
@@ -38,21 +38,21 @@ func withoutLedger(t *testing.T, s dbstate.State, g dbstate.GroupState, play fun
 	})
 }
 
-func (b *proving) shows(change func(*dbstate.State)) {
-	b.prover.set(func() { change(&b.prover.state) })
+func (b *cluster) shows(change func(*dbstate.State)) {
+	b.seeder.set(func() { change(&b.seeder.state) })
 }
 
 func TestWithoutLedgerCommitsWaitForTheStandby(t *testing.T) {
 	for _, standbyFirst := range []bool{true, false} {
-		withoutLedger(t, open, serving, func(t *testing.T, b *proving) {
+		withoutLedger(t, writable, serving, func(t *testing.T, b *cluster) {
 			b.shows(func(s *dbstate.State) { s.Answering = nil })
 			want(t, b.after(10*time.Minute))
 			if doing := b.Report().Doing; b.Fault() != "" || b.Ails() || !strings.Contains(doing, "without a quorum") {
 				t.Errorf("fault %q, ails %v, doing %q", b.Fault(), b.Ails(), doing)
 			}
-			steps := []string{"ledger: arbiter.DropStandby", "server: unpair"}
+			steps := []string{"ledger: arbiter.DropStandby", "server: disable-sync"}
 			if standbyFirst {
-				b.shows(func(s *dbstate.State) { s.Answering = open.Answering })
+				b.shows(func(s *dbstate.State) { s.Answering = writable.Answering })
 				steps = nil
 			}
 			b.standbySays(ready, ledgerReturns)
@@ -62,7 +62,7 @@ func TestWithoutLedgerCommitsWaitForTheStandby(t *testing.T) {
 }
 
 func TestWithoutLedgerAStandbysOldReportEndsNoStandbyRole(t *testing.T) {
-	withoutLedger(t, open, serving, func(t *testing.T, b *proving) {
+	withoutLedger(t, writable, serving, func(t *testing.T, b *cluster) {
 		old := ready
 		old.Received = old.Applied
 		b.standbySays(old, ledgerReturns)
@@ -74,21 +74,21 @@ func TestWithoutLedgerAStandbysOldReportEndsNoStandbyRole(t *testing.T) {
 	})
 }
 
-func TestWithoutLedgerAPrimaryWhoseCommitsDontWaitIsClosed(t *testing.T) {
-	withoutLedger(t, open, serving, func(t *testing.T, b *proving) {
+func TestWithoutLedgerAPrimaryWhoseCommitsDontWaitIsDemoted(t *testing.T) {
+	withoutLedger(t, writable, serving, func(t *testing.T, b *cluster) {
 		b.shows(func(s *dbstate.State) { s.Waits = false })
-		want(t, b.after(time.Minute), "server: close patient=false")
+		want(t, b.after(time.Minute), "server: demote patient=false")
 		if b.Fault() != "" || b.Ails() {
-			t.Error("it leaves the group to a partner that may lack writes")
+			t.Error("it leaves the group to a standby that may lack writes")
 		}
 		b.standbySays(ready, ledgerReturns)
 		did := b.after(time.Nanosecond)
-		want(t, did[:min(3, len(did))], "server: complete", "ledger: arbiter.SetPrimary", "server: open wait=true")
+		want(t, did[:min(3, len(did))], "server: catch-up", "ledger: arbiter.SetPrimary", "server: promote wait=true")
 	})
 }
 
 func TestWithoutLedgerAStalledPrimaryIsNotKilled(t *testing.T) {
-	withoutLedger(t, open, serving, func(t *testing.T, b *proving) {
+	withoutLedger(t, writable, serving, func(t *testing.T, b *cluster) {
 		b.standbySays(ready, func(g *dbstate.GroupState) { ledgerReturns(g); ledgerIsLate(g) })
 		b.stalls(on(dbstate.OnStorage))
 		want(t, b.after(time.Minute))
@@ -99,27 +99,27 @@ func TestWithoutLedgerAStalledPrimaryIsNotKilled(t *testing.T) {
 }
 
 func TestWithoutLedgerACrashedPrimaryWaitsForItsRole(t *testing.T) {
-	withoutLedger(t, open, serving, func(t *testing.T, b *proving) {
+	withoutLedger(t, writable, serving, func(t *testing.T, b *cluster) {
 		b.shows(func(s *dbstate.State) { *s = dbstate.State{Process: dbstate.ProcessGone} })
 		want(t, b.after(time.Minute))
 		if !b.Ails() {
-			t.Error("a partner that reaches the ledger would never take over")
+			t.Error("a standby that reaches the ledger would never take over")
 		}
 	})
 }
 
-func TestWithoutLedgerNoPairingBegins(t *testing.T) {
-	s, g := open, serving
+func TestWithoutLedgerNoStandbyIsAdded(t *testing.T) {
+	s, g := writable, serving
 	s.Waits, s.Answering, g.Data.Standby, g.Data.RunID = false, nil, "", ""
-	withoutLedger(t, s, g, func(t *testing.T, b *proving) {
+	withoutLedger(t, s, g, func(t *testing.T, b *cluster) {
 		b.standbySays(ready, func(g *dbstate.GroupState) { ledgerReturns(g); ledgerIsLate(g) })
-		b.shows(func(s *dbstate.State) { s.Answering = open.Answering })
+		b.shows(func(s *dbstate.State) { s.Answering = writable.Answering })
 		want(t, b.after(time.Minute))
 	})
 }
 
 func TestWithoutLedgerAPrimaryOutOfServiceStaysWritable(t *testing.T) {
-	withoutLedger(t, open, serving, func(t *testing.T, b *proving) {
+	withoutLedger(t, writable, serving, func(t *testing.T, b *cluster) {
 		if err := b.Rest(t.Context(), time.Second); !errors.Is(err, ErrKept) {
 			t.Errorf("the move ended with %v", err)
 		}
@@ -128,15 +128,15 @@ func TestWithoutLedgerAPrimaryOutOfServiceStaysWritable(t *testing.T) {
 }
 
 func TestWithoutLedgerARestartedStandbyFollowsAgain(t *testing.T) {
-	withoutLedger(t, replica, follows, func(t *testing.T, b *proving) {
+	withoutLedger(t, replica, follows, func(t *testing.T, b *cluster) {
 		b.shows(func(s *dbstate.State) { *s = dbstate.State{Process: dbstate.ProcessGone, Copy: s.Copy} })
-		want(t, b.after(time.Minute), "server: start as 2", "server: follow db2 partner=true")
+		want(t, b.after(time.Minute), "server: start as 2", "server: follow db2 standby=true")
 	})
 }
 
 // The primary's server may have died unreported, and a new receiver may forget acknowledged writes.
 func TestWithoutLedgerACompleteStandbyIsLeftAlone(t *testing.T) {
-	withoutLedger(t, replica, follows, func(t *testing.T, b *proving) {
+	withoutLedger(t, replica, follows, func(t *testing.T, b *cluster) {
 		b.shows(func(s *dbstate.State) { s.Connected = false })
 		want(t, b.after(time.Minute))
 		old := ready

@@ -265,7 +265,7 @@ func (h *replyHold) poll(ctx context.Context, stopped []screen.Request, pause bo
 		s.Census = h.takeCensus(ctx, connections)
 	}
 	// The backlog comes before the progress, so that this shows why a session has stopped waiting.
-	if h.behind.Load() && h.view().HoldLedger() == hold.Paired {
+	if h.behind.Load() && h.view().HoldLedger() == hold.MayFailOver {
 		ctx, cancel := context.WithTimeout(ctx, progressWithin)
 		defer cancel()
 		if b, err := h.probe.Backlog(ctx); err == nil { // otherwise all clients are held
@@ -328,7 +328,7 @@ func (h *replyHold) watchStandby(now time.Duration, ledger hold.Ledger, s *hold.
 	switch {
 	case !watches:
 		return nil
-	case ledger != hold.Paired:
+	case ledger != hold.MayFailOver:
 		h.standby, h.askedFor = netip.AddrPort{}, ""
 	case s != nil && s.Stream.To.IsValid():
 		h.standby = s.Stream.To
@@ -338,7 +338,8 @@ func (h *replyHold) watchStandby(now time.Duration, ledger hold.Ledger, s *hold.
 		h.log.Warn("the synchronous standby has disconnected; blocking replies to clients for up to one ttl, because it may be taking over")
 	}
 	h.left = left
-	if node := h.view().GroupState().Data.Standby; ledger == hold.Paired && (left || node != h.askedFor || now-h.askedAt >= control.CheckEvery) {
+	node := h.view().GroupState().Data.Standby
+	if ledger == hold.MayFailOver && (left || node != h.askedFor || now-h.askedAt >= control.CheckEvery) {
 		h.askedAt, h.askedFor = now, node
 		h.behind.Store(true) // the backlog lists the connections
 	}

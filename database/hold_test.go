@@ -83,7 +83,7 @@ func (s *heldServer) Pass(all []screen.Request) error {
 func (s *heldServer) Requests() <-chan screen.Request           { return s.requests }
 func (s *heldServer) Connections() ([]screen.Connection, error) { return nil, nil }
 
-// holdStory is a writer with a partner, of which only the holder runs.
+// holdStory is a primary with a standby, of which only the holder runs.
 type holdStory struct {
 	*testing.T
 	*heldServer
@@ -177,16 +177,16 @@ func TestAGuardThatFailsIsAskedAgain(t *testing.T) {
 	})
 }
 
-func TestADemotionDiscardsHeldAnswersOnceTheServerIsClosed(t *testing.T) {
+func TestADemotionDiscardsHeldAnswersOnceTheServerIsReadOnly(t *testing.T) {
 	playHold(t, false, func(s holdStory) {
 		s.getsStuck()
-		s.fails["close"], s.fails["kill"] = errors.New("hangs"), errors.New("hangs")
+		s.fails["demote"], s.fails["kill"] = errors.New("hangs"), errors.New("hangs")
 		if s.k.Demote(s.Context(), time.Second, false) == nil {
 			s.Fatal("the demotion succeeded")
 		}
 		s.take()
 		if s.within(time.Minute); !s.Holds() {
-			s.Error("the hold ended while the server may be open")
+			s.Error("the hold ended while the server may be writable")
 		}
 
 		clear(s.fails)
@@ -200,7 +200,7 @@ func TestADemotionDiscardsHeldAnswersOnceTheServerIsClosed(t *testing.T) {
 		s.set(func() { s.polls = 0 })
 		s.within(time.Minute)
 		if s.polls > 0 {
-			s.Errorf("a closed server was polled %d times", s.polls)
+			s.Errorf("a read-only server was polled %d times", s.polls)
 		}
 	})
 }

@@ -102,7 +102,7 @@ func NewKeeper(o Options) *Keeper {
 	k.machine.Config = control.Config{
 		Group: o.Group, AloneAfter: o.AloneAfter, Never: o.Never, Unfenced: o.Unfenced, DownAfter: cmp.Or(o.DownAfter, defaultDownAfter),
 		HoldsReplies: o.Guard != nil, MarksGaps: o.Server.Abilities().MarksGaps,
-		Rebuilds: o.Copy != nil, RebuildOnMissingLog: o.RebuildOnMissingLog, Rehearses: true,
+		Rebuilds: o.Copy != nil, RebuildOnMissingLog: o.RebuildOnMissingLog,
 	}
 	return k
 }

@@ -44,9 +44,9 @@ func (t *tape) take() []string {
 
 var (
 	one = dbstate.Member{Peer: dbstate.Peer{Node: "db1", Address: netip.MustParseAddrPort("10.0.0.5:3306")},
-		RunID: "life1", Alive: true}
+		RunID: "run1", Alive: true}
 	two = dbstate.Member{Peer: dbstate.Peer{Node: "db2", Address: netip.MustParseAddrPort("10.0.0.6:3306")},
-		RunID: "life2", Alive: true}
+		RunID: "run2", Alive: true}
 )
 
 // bench is a keeper of db1, with a server and a ledger that say what happens.
@@ -128,18 +128,19 @@ func want(t *testing.T, got []string, lines ...string) {
 }
 
 var (
-	serving = dbstate.GroupState{Epoch: 3, Holds: true, Data: arbiter.Data{Primary: "db1", Epoch: 3, Standby: "db2", RunID: "life2"}}
+	serving = dbstate.GroupState{Epoch: 3, Holds: true,
+		Data: arbiter.Data{Primary: "db1", Epoch: 3, Standby: "db2", RunID: "run2"}}
 	follows = dbstate.GroupState{Holds: true,
-		Data: arbiter.Data{Primary: "db2", Epoch: 3, Standby: "db1", RunID: "life1"}}
-	open = dbstate.State{Up: true, Writable: true, Waits: true, RunID: "life1",
+		Data: arbiter.Data{Primary: "db2", Epoch: 3, Standby: "db1", RunID: "run1"}}
+	writable = dbstate.State{Up: true, Writable: true, Waits: true, RunID: "run1",
 		Answering: []netip.Addr{two.Address.Addr()}}
-	replica = dbstate.State{Up: true, RunID: "life1", Source: two.Address, Connected: true, Applying: true,
+	replica = dbstate.State{Up: true, RunID: "run1", Source: two.Address, Connected: true, Applying: true,
 		Acknowledges: true}
 )
 
 func TestTheLedgerComesFirstWhenThePrimaryGoesOnAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, 5*time.Second, open, serving)
+		b := newBench(t, 5*time.Second, writable, serving)
 		b.Inherit(3)
 		want(t, b.after(10*time.Second))
 		b.server.mu.Lock()
@@ -153,7 +154,7 @@ func TestTheLedgerComesFirstWhenThePrimaryGoesOnAlone(t *testing.T) {
 			}
 		}
 		b.refuseWith(nil)
-		want(t, b.after(30*time.Second), "ledger: dropstandby", "server: unpair")
+		want(t, b.after(30*time.Second), "ledger: dropstandby", "server: disable-sync")
 	})
 }
 
@@ -161,11 +162,11 @@ func TestTheServerComesFirstWhenTheStandbyIsBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := serving
 		g.Data.Standby, g.Data.RunID = "", ""
-		s := open
+		s := writable
 		s.Waits = false
 		b := newBench(t, 5*time.Second, s, g)
 		b.Inherit(3)
-		want(t, b.after(time.Millisecond), "server: pair with db2", "ledger: addstandby")
+		want(t, b.after(time.Millisecond), "server: enable-sync with db2", "ledger: addstandby")
 	})
 }
 
@@ -173,13 +174,13 @@ func TestAPairThatFailsLeavesNobodyWaiting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := serving
 		g.Data.Standby, g.Data.RunID = "", ""
-		s := open
+		s := writable
 		s.Waits = false
 		b := newBench(t, 5*time.Second, s, g)
-		b.server.fail("pair", errHangs)
+		b.server.fail("enable-sync", errHangs)
 		b.Inherit(3)
-		want(t, b.after(addStandbyLimit+500*time.Millisecond), "server: pair with db2", "ledger: dropstandby",
-			"server: unpair")
+		want(t, b.after(addStandbyLimit+500*time.Millisecond), "server: enable-sync with db2", "ledger: dropstandby",
+			"server: disable-sync")
 	})
 }
 
@@ -187,16 +188,16 @@ func TestAWaitThatIsNotInForceYetStaysSetWhileTheStandbyAnswers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := serving
 		g.Data.Standby, g.Data.RunID = "", ""
-		b := newBench(t, 5*time.Second, open, g)
-		b.server.fail("pair", ErrNotInForce)
+		b := newBench(t, 5*time.Second, writable, g)
+		b.server.fail("enable-sync", ErrNotInForce)
 		b.Inherit(3)
-		if got := slices.Compact(b.after(time.Minute)); !slices.Equal(got, []string{"server: pair with db2"}) {
+		if got := slices.Compact(b.after(time.Minute)); !slices.Equal(got, []string{"server: enable-sync with db2"}) {
 			t.Fatalf("during the checkpoint: %q", got)
 		}
 		b.server.mu.Lock()
 		b.server.state.Answering = nil
 		b.server.mu.Unlock()
-		want(t, b.after(control.CheckEvery+control.CheckEvery/2), "ledger: dropstandby", "server: unpair")
+		want(t, b.after(control.CheckEvery+control.CheckEvery/2), "ledger: dropstandby", "server: disable-sync")
 	})
 }
 
@@ -204,23 +205,23 @@ func TestWithNeverAloneAPairThatFailsEndsNoStandbyRole(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := serving
 		g.Data.Standby, g.Data.RunID = "", ""
-		b := newBench(t, 0, open, g)
-		b.server.fail("pair", errHangs)
+		b := newBench(t, 0, writable, g)
+		b.server.fail("enable-sync", errHangs)
 		b.Inherit(3)
-		want(t, b.after(addStandbyLimit+500*time.Millisecond), "server: pair with db2")
+		want(t, b.after(addStandbyLimit+500*time.Millisecond), "server: enable-sync with db2")
 	})
 }
 
 // The keeper doesn't wait for a demotion, which may be held up.
-func TestAServerThatWasOpenedForAnEarlierEpochIsClosed(t *testing.T) {
+func TestAServerThatWasPromotedForAnEarlierEpochIsDemoted(t *testing.T) {
 	for name, epoch := range map[string]uint64{"the group is lost": 0, "it was taken anew": 4} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				g := serving
 				g.Epoch, g.Holds = epoch, false
-				b := newBench(t, 5*time.Second, open, g)
+				b := newBench(t, 5*time.Second, writable, g)
 				b.Inherit(3)
-				want(t, b.after(10*time.Second), "server: close patient=false")
+				want(t, b.after(10*time.Second), "server: demote patient=false")
 			})
 		})
 	}
@@ -228,7 +229,7 @@ func TestAServerThatWasOpenedForAnEarlierEpochIsClosed(t *testing.T) {
 
 func TestNeverAloneNeverGoesAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := open
+		s := writable
 		s.Answering = nil
 		b := newBench(t, 0, s, serving)
 		b.Inherit(3)
@@ -236,7 +237,7 @@ func TestNeverAloneNeverGoesAlone(t *testing.T) {
 	})
 }
 
-func TestPromoteCompletesThenAsksThenOpens(t *testing.T) {
+func TestPromoteCatchesUpThenAsksThenPromotes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := follows
 		g.Epoch, g.Holds = 4, false
@@ -244,51 +245,51 @@ func TestPromoteCompletesThenAsksThenOpens(t *testing.T) {
 		want(t, b.after(10*time.Second))
 		b.refuseWith(errors.New("refused"))
 		if err := b.Promote(t.Context(), 4); err == nil {
-			t.Error("it opened without the ledger's word")
+			t.Error("it was promoted without the ledger's word")
 		}
-		want(t, b.after(time.Second), "server: complete", "ledger: setprimary")
+		want(t, b.after(time.Second), "server: catch-up", "ledger: setprimary")
 		b.refuseWith(nil)
 		if err := b.Promote(t.Context(), 4); err != nil {
 			t.Error(err)
 		}
-		want(t, b.after(0), "server: complete", "ledger: setprimary", "server: open wait=false")
+		want(t, b.after(0), "server: catch-up", "ledger: setprimary", "server: promote wait=false")
 	})
 }
 
 func TestAPlannedMoveThatTakesTooLongLeavesEverythingAsItWas(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, 5*time.Second, open, serving)
+		b := newBench(t, 5*time.Second, writable, serving)
 		b.Inherit(3)
-		b.server.fail("close", errHangs)
+		b.server.fail("demote", errHangs)
 		if err := b.Demote(t.Context(), 2*time.Second, true); !errors.Is(err, ErrKept) {
 			t.Errorf("it ended with %v", err)
 		}
-		want(t, b.after(10*time.Second), "server: close patient=true", "server: reopen")
+		want(t, b.after(10*time.Second), "server: demote patient=true", "server: undo-demote")
 		if err := b.Demote(t.Context(), 2*time.Second, false); err != nil {
 			t.Error(err)
 		}
-		want(t, b.after(0), "server: close patient=false", "server: kill")
+		want(t, b.after(0), "server: demote patient=false", "server: kill")
 	})
 }
 
-func TestADemotedServerStaysClosed(t *testing.T) {
+func TestADemotedServerStaysReadOnly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, 5*time.Second, open, serving)
+		b := newBench(t, 5*time.Second, writable, serving)
 		b.Inherit(3)
 		if err := b.Demote(t.Context(), 2*time.Second, false); err != nil {
 			t.Error(err)
 		}
 		// The record still says that this node holds the group.
-		want(t, b.after(10*time.Second), "server: close patient=false")
+		want(t, b.after(10*time.Second), "server: demote patient=false")
 		b.server.mu.Lock()
-		b.server.state.Writable = true // somebody opened it
+		b.server.state.Writable = true // somebody made it writable
 		b.server.mu.Unlock()
-		want(t, b.after(2*time.Second), "server: close patient=false")
+		want(t, b.after(2*time.Second), "server: demote patient=false")
 	})
 }
 
-// What a replica received may be gone when its receiver starts again, so a standby whose primary died is
-// left alone.
+// A replica may lose what it has received when its receiver restarts. So a standby whose primary
+// died is left alone.
 func TestAStandbyWhosePrimaryDiedIsLeftAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := replica
@@ -307,15 +308,16 @@ func TestAStandbyWhosePrimaryDiedIsLeftAlone(t *testing.T) {
 func TestAServerThatIsDownComesBackInItsRole(t *testing.T) {
 	lost := serving
 	lost.Epoch, lost.Holds = 0, false
-	restarted := []string{"server: start as 1", "server: complete", "ledger: setprimary", "server: open wait=true"}
+	restarted := []string{"server: start as 1", "server: catch-up", "ledger: setprimary", "server: promote wait=true"}
 	for name, row := range map[string]struct {
 		g    dbstate.GroupState
 		want []string
 	}{
-		"a replica":                            {follows, []string{"server: start as 2", "server: follow db2 partner=true"}},
-		"a writer whose partner may take over": {lost, nil},
-		"the writer":                           {serving, restarted},
-		"of an unknown group":                  {dbstate.GroupState{}, nil},
+		"a replica": {follows,
+			[]string{"server: start as 2", "server: follow db2 standby=true"}},
+		"a primary whose standby may take over": {lost, nil},
+		"the primary":                           {serving, restarted},
+		"of an unknown group":                   {dbstate.GroupState{}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -333,7 +335,7 @@ func TestAServerThatIsDownComesBackInItsRole(t *testing.T) {
 
 func TestADownServerIsAFaultWhereAnotherNodeIsComplete(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, 5*time.Second, open, serving)
+		b := newBench(t, 5*time.Second, writable, serving)
 		b.Inherit(3)
 		b.after(time.Second)
 		b.server.mu.Lock()
@@ -347,7 +349,7 @@ func TestADownServerIsAFaultWhereAnotherNodeIsComplete(t *testing.T) {
 		}
 		b.after(5 * time.Second)
 		if b.Fault() == "" {
-			t.Error("the writer's server is down for long, and the partner isn't asked")
+			t.Error("the primary's server is down for long, and the standby isn't asked")
 		}
 		g := serving
 		g.Data.Standby = ""

@@ -16,13 +16,13 @@ var errRejected = &LoginError{Message: "access denied"}
 
 func TestAPrimaryThatRejectsTheLoginIsLeftRunning(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newProving(t, 5*time.Second, open, serving)
+		b := newCluster(t, 5*time.Second, writable, serving)
 		b.standbySays(ready, nil)
 		b.after(1100 * time.Millisecond)
 		for range 2 { // two missed checks that are a minute apart are not one stall
 			b.stalls(func(s *dbstate.State) { *s = dbstate.State{Process: dbstate.ProcessRuns} })
 			want(t, b.after(control.CheckEvery))
-			b.prover.becomes(errRejected.State(), dbstate.Stop{})
+			b.seeder.becomes(errRejected.State(), dbstate.Stop{})
 			want(t, b.after(time.Minute))
 		}
 		if why := b.Fault(); why != "" || !b.warns(problem.LoginsRefused) || b.warns(problem.ServerSilent) || !b.told().LockedOut {
@@ -32,7 +32,7 @@ func TestAPrimaryThatRejectsTheLoginIsLeftRunning(t *testing.T) {
 			t.Errorf("a switchover ends with %v", err)
 		}
 		want(t, b.after(control.CheckEvery))
-		b.prover.becomes(dbstate.State{Process: dbstate.ProcessGone}, dbstate.Stop{})
+		b.seeder.becomes(dbstate.State{Process: dbstate.ProcessGone}, dbstate.Stop{})
 		if b.after(control.CheckEvery); b.Fault() == "" {
 			t.Error("a crash causes no failover")
 		}
@@ -41,10 +41,10 @@ func TestAPrimaryThatRejectsTheLoginIsLeftRunning(t *testing.T) {
 
 func TestAHeartbeatThatCannotLogInCausesNoFailover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newProving(t, 5*time.Second, open, serving)
+		b := newCluster(t, 5*time.Second, writable, serving)
 		b.standbySays(ready, nil)
 		b.after(1100 * time.Millisecond)
-		b.prover.set(func() { b.prover.commit = func(context.Context) error { return errRejected } })
+		b.seeder.set(func() { b.seeder.commit = func(context.Context) error { return errRejected } })
 		want(t, b.after(time.Minute))
 		if why := b.Fault(); why != "" || !b.told().LockedOut {
 			t.Errorf("the fault is %q, and the facts are %+v", why, b.told())

@@ -18,7 +18,7 @@ const errantNoteOfDB1 = `{"node":"db1","copy":"c1","errant":{"positions":"0-1-7"
 // stoppedReplica runs the keeper of a replica that finds a note, and whose Follow fails.
 func stoppedReplica(t *testing.T, note string, follow error) *bench {
 	g := dbstate.GroupState{Holds: true, Data: arbiter.Data{Primary: "db2", Epoch: 3}}
-	return newBenchAs(t, time.Second, dbstate.State{Up: true, RunID: "life1", Copy: "c1"}, g, func(s *server) Driver {
+	return newBenchAs(t, time.Second, dbstate.State{Up: true, RunID: "run1", Copy: "c1"}, g, func(s *server) Driver {
 		if s.fails["follow"] = follow; note != "" {
 			s.note = []byte(note)
 		}

@@ -74,8 +74,8 @@ func (k *Keeper) makeWritable(ctx context.Context, epoch uint64) error {
 	if swaps {
 		defer k.enter(control.Swap)()
 	}
-	open := arbiter.SetPrimary{Group: k.o.Group, Boot: k.o.Boot, Epoch: epoch, RunID: s.RunID, Position: s.Position}
-	if err := k.o.Agree(ctx, open); err != nil {
+	command := arbiter.SetPrimary{Group: k.o.Group, Boot: k.o.Boot, Epoch: epoch, RunID: s.RunID, Position: s.Position}
+	if err := k.o.Agree(ctx, command); err != nil {
 		if arbiter.RefusedAs(err) == "" { // as during an election
 			err = problem.Interrupted{Err: err}
 		}

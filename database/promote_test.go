@@ -24,7 +24,7 @@ func TestWhichFailedPromotionsWereOnlyInterrupted(t *testing.T) {
 	}{
 		"the server crashes":        {func(*bench) {}, true, true},
 		"the ledger doesn't answer": {func(b *bench) { b.refuseWith(errors.New("outcome unknown")) }, false, true},
-		"a running server refuses":  {func(b *bench) { b.server.fail("open", errors.New("denied")) }, false, false},
+		"a running server refuses":  {func(b *bench) { b.server.fail("promote", errors.New("denied")) }, false, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			g := follows

@@ -43,7 +43,8 @@ func (k *Keeper) whereQuoted() string {
 	return fmt.Sprintf("to see the whole message, run as root on %s: %s", k.o.Boot.Node, problem.Solevip("db", "extra", k.o.Group))
 }
 
-// DescribeErrant is an [Errant.Detail]: how many transactions there are, and some tables that they changed.
+// DescribeErrant returns an [Errant.Detail]: the number of transactions, and some of the tables
+// that they changed.
 func DescribeErrant(transactions int, tables []string) string {
 	text := fmt.Sprintf("%d transactions", transactions)
 	if transactions == 1 {

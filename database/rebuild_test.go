@@ -39,7 +39,9 @@ var afterRejoin = arbiter.Data{
 
 // thirdMember runs the keeper of db1 after db2 took over from db3. A copy takes a minute.
 func thirdMember(t *testing.T, change func(*dbstate.GroupState, *ahead)) (*Keeper, *ahead, dbstate.GroupState) {
-	s := &ahead{&server{tape: &tape{}, state: dbstate.State{Up: true, RunID: "life1", Copy: "c1", Source: former.Address}, fails: map[string]error{"follow": &Errant{}}}, true}
+	s := &ahead{&server{tape: &tape{},
+		state: dbstate.State{Up: true, RunID: "run1", Copy: "c1", Source: former.Address},
+		fails: map[string]error{"follow": &Errant{}}}, true}
 	g := dbstate.GroupState{Self: "db1", Holds: true, Members: []dbstate.Member{one, two, former}, Data: arbiter.Data{Primary: "db2", Epoch: 4, Former: "db3", Clean: true, Position: "7"}}
 	g.Members[1].Fresh = true
 	change(&g, s)
@@ -77,7 +79,7 @@ func TestAThirdMemberTakesACopyByItself(t *testing.T) {
 		"somebody accepted a loss":        {func(g *dbstate.GroupState, _ *ahead) { g.Data.Clean = false }, 0},
 		"it has other transactions":       {func(_ *dbstate.GroupState, s *ahead) { s.isTail = false }, 0},
 		"it followed another server":      {func(_ *dbstate.GroupState, s *ahead) { s.state.Source = netip.AddrPort{} }, 0},
-		"it is the ledger's partner":      {func(g *dbstate.GroupState, _ *ahead) { g.Data.Standby = "db1" }, 0},
+		"it is the ledger's standby":      {func(g *dbstate.GroupState, _ *ahead) { g.Data.Standby = "db1" }, 0},
 		"its copy isn't trusted":          {func(g *dbstate.GroupState, _ *ahead) { g.Data.Copies = "db2=c2" }, 0},
 		"the primary doesn't report": {func(g *dbstate.GroupState, _ *ahead) {
 			g.Members[1].Fresh = false
@@ -101,7 +103,7 @@ func TestMaintenanceEndsACopyThatNobodyAskedFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k, s, g := thirdMember(t, func(*dbstate.GroupState, *ahead) {})
 		time.Sleep(30 * time.Second)
-		g.Maintenance, g.Data.Former, g.Data.Clean = true, "", false // the former writer is back, too
+		g.Maintenance, g.Data.Former, g.Data.Clean = true, "", false // the former primary is back, too
 		k.Tell(g)
 		if s.copiesWithin(time.Hour) != 0 {
 			t.Error("the data were replaced during the maintenance")

@@ -11,7 +11,7 @@ import (
 func TestAStalledPrimaryFailsOverPastABlockedReplay(t *testing.T) {
 	for _, small := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			b, blocked := newProving(t, 5*time.Second, open, serving), ready
+			b, blocked := newCluster(t, 5*time.Second, writable, serving), ready
 			blocked.Applied, blocked.ReplayBlocked, blocked.SmallBacklog = 1, "a query", small
 			b.after(1100 * time.Millisecond)
 			b.standbySays(blocked, nil)

@@ -14,7 +14,7 @@ type Report struct {
 	dbstate.State
 	At     time.Duration // when it was checked; 0: never yet
 	Doing  string        // what is being done, or why nothing is
-	Errant *Errant       // what keeps it from following the primary
+	Errant *Errant       // the transactions that keep it from following the primary
 	Stop   dbstate.Stop  // that an operator ordered
 	Serves bool          // it was promoted for an epoch, and no demotion has begun
 	Failed string        // how the last step failed; "" once one went well

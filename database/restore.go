@@ -123,7 +123,7 @@ func (k *Keeper) catchUp(ctx context.Context, primary dbstate.Peer) error {
 		arrived := s.Connected && s.Source == primary.Address && row.Data == goal.Data && row.Number >= goal.Number
 		if arrived || s.Up && !s.Source.IsValid() || k.o.Clock()-moved >= standstill {
 			err := k.followOnce(ctx, primary)
-			if _, extra := errors.AsType[*Errant](err); extra {
+			if _, errant := errors.AsType[*Errant](err); errant {
 				return ErrNoAncestor
 			} else if err == nil && arrived {
 				return nil

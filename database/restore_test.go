@@ -14,10 +14,10 @@ import (
 	"github.com/solevip/solevip/database/internal/control"
 )
 
-func (*prover) Describe(context.Context) (any, error) { return nil, nil }
+func (*seeder) Describe(context.Context) (any, error) { return nil, nil }
 
 // Restore takes a minute. The backup has the row that the server has then.
-func (p *prover) Restore(ctx context.Context, b Backup) error {
+func (p *seeder) Restore(ctx context.Context, b Backup) error {
 	select {
 	case <-ctx.Done():
 		return context.Cause(ctx)
@@ -30,15 +30,15 @@ func (p *prover) Restore(ctx context.Context, b Backup) error {
 	return b.CatchUp(ctx)
 }
 
-func (p *prover) MarkGap(_ context.Context, name string) error {
+func (p *seeder) MarkGap(_ context.Context, name string) error {
 	p.set(func() { p.gaps = append(p.gaps, name) })
 	return nil
 }
 
 func TestABackupIsTrustedOnlyOnceItHasCaughtUp(t *testing.T) {
-	catchesUp := func(b *proving) { b.prover.set(func() { b.prover.row.Number = 50 }) }
-	record := func(change func(*arbiter.Data)) func(*proving) {
-		return func(b *proving) {
+	catchesUp := func(b *cluster) { b.seeder.set(func() { b.seeder.row.Number = 50 }) }
+	record := func(change func(*arbiter.Data)) func(*cluster) {
+		return func(b *cluster) {
 			b.mu.Lock()
 			g := b.record.Groups["orders"]
 			change(&g.Data)
@@ -51,25 +51,26 @@ func TestABackupIsTrustedOnlyOnceItHasCaughtUp(t *testing.T) {
 	for name, row := range map[string]struct {
 		data   string
 		follow error
-		later  func(*proving) // ten minutes after the command began
+		later  func(*cluster) // ten minutes after the command began
 		err    string
 	}{
 		"it catches up":                 {"D", nil, catchesUp, ""},
-		"it never does":                 {"D", nil, func(*proving) {}, "no progress"},
+		"it never does":                 {"D", nil, func(*cluster) {}, "no progress"},
 		"it is of another database":     {"E", nil, catchesUp, "another database"},
-		"it has what the writer lacks":  {"D", &Errant{}, catchesUp, "abandoned timeline"},
-		"the writer refuses it":         {"D", errors.New("refused"), catchesUp, "refused"},
+		"it has what the primary lacks": {"D", &Errant{}, catchesUp, "abandoned timeline"},
+		"the primary refuses it":        {"D", errors.New("refused"), catchesUp, "refused"},
 		"the log gets a gap meanwhile":  {"D", nil, record(func(d *arbiter.Data) { d.Distrusts++ }), "refused to register"},
 		"another node writes meanwhile": {"D", nil, record(func(d *arbiter.Data) { d.Primary = "db3" }), "no longer the primary"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			b := newProving(t, time.Second, dbstate.State{Up: true, RunID: "life1"}, dbstate.GroupState{Data: arbiter.Data{Primary: "db2", Epoch: 3}})
+			b := newCluster(t, time.Second, dbstate.State{Up: true, RunID: "run1"},
+				dbstate.GroupState{Data: arbiter.Data{Primary: "db2", Epoch: 3}})
 			b.after(time.Second)
-			b.prover.set(func() {
-				b.prover.row, b.prover.fails["follow"] = dbstate.Heartbeat{Data: row.data, Number: 20}, row.follow
+			b.seeder.set(func() {
+				b.seeder.row, b.seeder.fails["follow"] = dbstate.Heartbeat{Data: row.data, Number: 20}, row.follow
 			})
 			defer time.AfterFunc(10*time.Minute+control.CheckEvery/4, func() {
-				if b.data().CopyOf("db1") != "c1" || slices.Contains(b.tape.take(), "server: follow db2 partner=true") {
+				if b.data().CopyOf("db1") != "c1" || slices.Contains(b.tape.take(), "server: follow db2 standby=true") {
 					t.Errorf("%s: it is trusted, or acknowledges, before it has caught up", name)
 				}
 				row.later(b)
@@ -87,10 +88,10 @@ func TestABackupIsTrustedOnlyOnceItHasCaughtUp(t *testing.T) {
 
 func TestThePrimarysDataRecordEachGapUntilItsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newProving(t, 5*time.Second, open, serving)
+		b := newCluster(t, 5*time.Second, writable, serving)
 		marksIn := func(d time.Duration) (names []string) {
 			time.Sleep(d)
-			b.prover.set(func() { names, b.prover.gaps = slices.Compact(b.prover.gaps), nil })
+			b.seeder.set(func() { names, b.seeder.gaps = slices.Compact(b.seeder.gaps), nil })
 			return names
 		}
 		var all []string

@@ -20,7 +20,7 @@ type server struct {
 	state dbstate.State
 	stop  dbstate.Stop
 	fails map[string]error
-	busy  time.Time // until then each look runs out of time
+	busy  time.Time // until then each check runs out of time
 	note  []byte
 
 	row    dbstate.Heartbeat
@@ -65,7 +65,7 @@ func (s *server) Check(context.Context) dbstate.State {
 	return s.state
 }
 
-// missesChecks has the server answer no look for a while.
+// missesChecks makes every check run out of time for a while.
 func (s *server) missesChecks(d time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -77,28 +77,28 @@ func (s *server) Start(ctx context.Context, r Role) error {
 }
 
 func (s *server) EnableSync(ctx context.Context, p dbstate.Peer) error {
-	return s.do(ctx, "pair with "+p.Node, func(s *dbstate.State) { s.Waits = true })
+	return s.do(ctx, "enable-sync with "+p.Node, func(s *dbstate.State) { s.Waits = true })
 }
 
 func (s *server) DisableSync(ctx context.Context) error {
-	return s.do(ctx, "unpair", func(s *dbstate.State) { s.Waits = false })
+	return s.do(ctx, "disable-sync", func(s *dbstate.State) { s.Waits = false })
 }
 
 func (s *server) CatchUp(ctx context.Context) (dbstate.State, error) {
-	err := s.do(ctx, "complete", func(*dbstate.State) {})
+	err := s.do(ctx, "catch-up", func(*dbstate.State) {})
 	return s.Check(ctx), err
 }
 
 func (s *server) Promote(ctx context.Context, wait bool) error {
-	return s.do(ctx, fmt.Sprintf("open wait=%v", wait), func(s *dbstate.State) { s.Writable, s.Waits = true, wait })
+	return s.do(ctx, fmt.Sprintf("promote wait=%v", wait), func(s *dbstate.State) { s.Writable, s.Waits = true, wait })
 }
 
 func (s *server) Demote(ctx context.Context, patient bool) error {
-	return s.do(ctx, fmt.Sprintf("close patient=%v", patient), func(s *dbstate.State) { s.Writable = false })
+	return s.do(ctx, fmt.Sprintf("demote patient=%v", patient), func(s *dbstate.State) { s.Writable = false })
 }
 
 func (s *server) UndoDemote(ctx context.Context) error {
-	return s.do(ctx, "reopen", func(s *dbstate.State) { s.Writable = true })
+	return s.do(ctx, "undo-demote", func(s *dbstate.State) { s.Writable = true })
 }
 
 func (s *server) Kill(ctx context.Context) error {
@@ -106,7 +106,7 @@ func (s *server) Kill(ctx context.Context) error {
 }
 
 func (s *server) Follow(ctx context.Context, w dbstate.Peer, standby bool) error {
-	return s.do(ctx, fmt.Sprintf("follow %s partner=%v", w.Node, standby), func(s *dbstate.State) {
+	return s.do(ctx, fmt.Sprintf("follow %s standby=%v", w.Node, standby), func(s *dbstate.State) {
 		s.Source, s.Connected, s.Applying, s.Acknowledges = w.Address, true, true, standby
 	})
 }
@@ -151,7 +151,7 @@ func (s *server) LastHeartbeat(context.Context) (dbstate.Heartbeat, error) {
 func (s *server) HasReceived(context.Context, string) (bool, error) { return true, nil }
 
 func (s *server) Fix(ctx context.Context) error {
-	return s.do(ctx, "mend", func(s *dbstate.State) { s.Problems = nil })
+	return s.do(ctx, "fix", func(s *dbstate.State) { s.Problems = nil })
 }
 
 func (s *server) set(change func()) {

@@ -66,14 +66,14 @@ type Content struct {
 // ErrStillWaits refuses to detach a replica while the primary's commits would wait for it for ever.
 var ErrStillWaits = errors.New("the primary's commits still wait for this server: run solevip db detach on the primary first")
 
-// PromoteStep makes the primary writable for [Installer.Detach]. The server is read-only if nobody held the
-// group, or if it was started by hand since.
+// PromoteStep makes the primary writable for [Installer.Detach]. The server is read-only if no node
+// held the group, or if it was started by hand since.
 func PromoteStep(s Lifecycle) Step {
 	return Step{Text: "make the server writable", Do: func(ctx context.Context) error {
 		switch state := AwaitAnswer(ctx, s); {
 		case !state.Up:
 			return errors.New("the database server is not responding")
-		case state.Writable: // the keeper promoted it since the plan was made; Complete would demote it
+		case state.Writable: // the keeper promoted it since the plan was made; CatchUp would demote it
 			return nil
 		}
 		if _, err := s.CatchUp(ctx); err != nil {

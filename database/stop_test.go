@@ -43,7 +43,7 @@ func TestAStoppedServerStaysStoppedAndACrashedOneDoesNot(t *testing.T) {
 		}
 		want(t, b.after(time.Second))
 		b.server.becomes(dbstate.State{}, dbstate.Stop{})
-		want(t, b.after(5*time.Second), "server: start as 2", "server: follow db2 partner=true")
+		want(t, b.after(5*time.Second), "server: start as 2", "server: follow db2 standby=true")
 	})
 }
 
@@ -58,11 +58,11 @@ func TestAStoppedPrimaryHandsOverWhenItsServerHasEnded(t *testing.T) {
 		after time.Duration
 		moves bool
 	}{
-		"it has ended":                           {serving, stopped, 2 * time.Second, true},
-		"it still ends, and must not be killed":  {serving, stopping, 2 * time.Minute, false},
-		"it hangs while it ends":                 {serving, stopping, control.ShutdownLimit + time.Second, true},
-		"it has ended, and so has the partner's": {restarted, stopped, time.Hour, false},
-		"it has ended, and nobody else may open": {alone, stopped, time.Hour, false},
+		"it has ended":                                  {serving, stopped, 2 * time.Second, true},
+		"it still ends, and must not be killed":         {serving, stopping, 2 * time.Minute, false},
+		"it hangs while it ends":                        {serving, stopping, control.ShutdownLimit + time.Second, true},
+		"it has ended, and so has the standby's":        {restarted, stopped, time.Hour, false},
+		"it has ended, and nobody else may be promoted": {alone, stopped, time.Hour, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -80,10 +80,10 @@ func TestAStoppedPrimaryHandsOverWhenItsServerHasEnded(t *testing.T) {
 
 func TestALongWriteDoesNotKeepTheGroupOnAServerThatIsBeingStopped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, 5*time.Second, open, serving)
+		b := newBench(t, 5*time.Second, writable, serving)
 		b.Inherit(3)
-		b.server.becomes(open, stopping)
-		b.server.fail("close", errHangs)
+		b.server.becomes(writable, stopping)
+		b.server.fail("demote", errHangs)
 		time.AfterFunc(time.Second, func() { // the write ends only when it is cut off
 			b.server.mu.Lock()
 			defer b.server.mu.Unlock()
@@ -92,7 +92,7 @@ func TestALongWriteDoesNotKeepTheGroupOnAServerThatIsBeingStopped(t *testing.T) 
 		if err := b.Demote(t.Context(), 10*time.Second, true); err != nil {
 			t.Error(err)
 		}
-		want(t, b.tape.take(), "server: close patient=true", "server: close patient=false")
+		want(t, b.tape.take(), "server: demote patient=true", "server: demote patient=false")
 	})
 }
 
@@ -101,14 +101,14 @@ func TestAStandbyThatGetsTheGroupWhileItEndsIsNotKilled(t *testing.T) {
 		state dbstate.State
 		done  []string
 	}{
-		"it was never opened":     {dbstate.State{}, nil},
-		"it may have been opened": {replica, []string{"server: close patient=false"}},
+		"it was never promoted":     {dbstate.State{}, nil},
+		"it may have been promoted": {replica, []string{"server: demote patient=false"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := newBench(t, 5*time.Second, replica, follows)
 				b.server.becomes(row.state, stopping)
-				b.server.fail("open", context.Canceled)
+				b.server.fail("promote", context.Canceled)
 				if err := b.Promote(t.Context(), 4); err == nil {
 					t.Error("it was promoted")
 				}
@@ -122,33 +122,34 @@ func TestAStandbyThatGetsTheGroupWhileItEndsIsNotKilled(t *testing.T) {
 	}
 }
 
-func TestTheFirstPrimaryIsNeverClosed(t *testing.T) {
+func TestTheFirstPrimaryIsNeverDemoted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, 5*time.Second, dbstate.State{Up: true, Writable: true, RunID: "life1"}, dbstate.GroupState{Epoch: 1, Data: arbiter.Data{Primary: "db1"}})
+		b := newBench(t, 5*time.Second, dbstate.State{Up: true, Writable: true, RunID: "run1"},
+			dbstate.GroupState{Epoch: 1, Data: arbiter.Data{Primary: "db1"}})
 		want(t, b.after(time.Minute))
 		if err := b.Promote(t.Context(), 1); err != nil {
 			t.Error(err)
 		}
-		want(t, b.after(time.Minute), "ledger: setprimary", "server: open wait=false")
+		want(t, b.after(time.Minute), "ledger: setprimary", "server: promote wait=false")
 	})
 }
 
-func TestAServerThatTookAnothersPlaceIsClosedUntilItHasTheGroup(t *testing.T) {
+func TestAServerThatTookAnothersPlaceIsReadOnlyUntilItHasTheGroup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, 5*time.Second, dbstate.State{Up: true, Writable: true}, dbstate.GroupState{Data: arbiter.Data{Primary: "db1", Former: "db2"}})
-		want(t, b.after(time.Minute), "server: close patient=false")
+		want(t, b.after(time.Minute), "server: demote patient=false")
 	})
 }
 
-func TestACancelledCloseKillsNothing(t *testing.T) {
+func TestACancelledDemotionKillsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, 5*time.Second, dbstate.State{Up: true, Writable: true}, dbstate.GroupState{Epoch: 3, Data: arbiter.Data{Primary: "db1", Epoch: 3}})
-		b.server.fail("close", errHangs)
-		want(t, b.after(time.Second), "server: close patient=false")
+		b.server.fail("demote", errHangs)
+		want(t, b.after(time.Second), "server: demote patient=false")
 		if err := b.Promote(context.Background(), 3); err != nil {
 			t.Error(err)
 		}
-		want(t, b.tape.take(), "server: complete", "ledger: setprimary", "server: open wait=true")
+		want(t, b.tape.take(), "server: catch-up", "ledger: setprimary", "server: promote wait=true")
 	})
 }
 

@@ -32,8 +32,8 @@ func (r refusal) Unwrap() []error { return []error{ErrKept, r.why} }
 
 type beforeDemoteKey struct{}
 
-// BeforeDemote returns a context with which a switchover calls f when it has waited for the standby,
-// and is about to demote the server. A switchover that is refused earlier never calls it.
+// BeforeDemote returns a context that makes a switchover call f after it has waited for the
+// standby, just before it demotes the server. A switchover that is refused earlier never calls f.
 func BeforeDemote(ctx context.Context, f func()) context.Context {
 	return context.WithValue(ctx, beforeDemoteKey{}, f)
 }

@@ -21,10 +21,10 @@ type rewindSource struct {
 func (s rewindSource) FeedsRewind(context.Context) (bool, error) { return s.feeds(), nil }
 
 // newRewindSource calls feeds with the time since the switchover began, and whether it has drained the server.
-func newRewindSource(t *testing.T, feeds func(since time.Duration, drained bool) bool) *proving {
-	var b *proving
+func newRewindSource(t *testing.T, feeds func(since time.Duration, drained bool) bool) *cluster {
+	var b *cluster
 	var began time.Time
-	b = newProvingAs(t, 5*time.Second, open, serving, func(p *prover) Driver {
+	b = newClusterAs(t, 5*time.Second, writable, serving, func(p *seeder) Driver {
 		return rewindSource{mover{p, false}, func() bool {
 			b.tape.mu.Lock()
 			defer b.tape.mu.Unlock()
@@ -41,7 +41,7 @@ func newRewindSource(t *testing.T, feeds func(since time.Duration, drained bool)
 
 func TestASwitchoverSpoilsNoRewind(t *testing.T) {
 	const limit = 10 * time.Second
-	moved := []string{"server: flush", "server: drain", "server: close patient=true"}
+	moved := []string{"server: flush", "server: drain", "server: demote patient=true"}
 	for name, row := range map[string]struct {
 		feeds   func(since time.Duration, drained bool) bool
 		leaves  bool
@@ -57,7 +57,7 @@ func TestASwitchoverSpoilsNoRewind(t *testing.T) {
 		},
 		"one that begins during the drain undoes that": {
 			feeds: func(_ time.Duration, drained bool) bool { return drained }, refused: true,
-			did: []string{"server: flush", "server: drain", "server: reopen"},
+			did: []string{"server: flush", "server: drain", "server: undo-demote"},
 		},
 		"a daemon that ends waits, and then goes on": {
 			feeds: func(time.Duration, bool) bool { return true }, leaves: true, did: moved, waits: limit,

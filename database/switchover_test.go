@@ -15,8 +15,8 @@ import (
 
 // mover is a prover that notes each flush and drain.
 type mover struct {
-	*prover
-	blocked bool // its partner applies nothing
+	*seeder
+	blocked bool // its standby applies nothing
 }
 
 func (m mover) Flush(ctx context.Context) error { return m.do(ctx, "flush", func(*dbstate.State) {}) }
@@ -37,8 +37,8 @@ func (w standbyWatch) AwaitApplied(ctx context.Context) error {
 	return ctx.Err()
 }
 
-func newMoving(t *testing.T, blocked bool) *proving {
-	b := newProvingAs(t, 5*time.Second, open, serving, func(p *prover) Driver { return mover{p, blocked} })
+func newMoving(t *testing.T, blocked bool) *cluster {
+	b := newClusterAs(t, 5*time.Second, writable, serving, func(p *seeder) Driver { return mover{p, blocked} })
 	b.standbySays(ready, nil)
 	b.after(1100 * time.Millisecond)
 	return b
@@ -51,7 +51,7 @@ func TestAMoveThatIsRefusedAgainAndAgainSeldomFlushes(t *testing.T) {
 		applies bool
 		did     []string
 	}{
-		"the partner is slow":     {true, []string{"server: flush", "server: flush", "server: flush"}},
+		"the standby is slow":     {true, []string{"server: flush", "server: flush", "server: flush"}},
 		"its applier has stopped": {false, []string{"server: flush"}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -74,24 +74,24 @@ func TestAMoveThatIsRefusedAgainAndAgainSeldomFlushes(t *testing.T) {
 func TestAStopDrainsAServerThatHasOnlyMissedACheck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newMoving(t, false)
-		b.prover.missesChecks(3 * time.Second)
+		b.seeder.missesChecks(3 * time.Second)
 		if b.after(2 * time.Second); b.Report().Up {
 			t.Fatal("no look was missed")
 		}
 		if err := b.Leave(t.Context(), 5*time.Second); err != nil {
 			t.Error(err)
 		}
-		want(t, b.after(0), "server: flush", "server: drain", "server: close patient=true")
+		want(t, b.after(0), "server: flush", "server: drain", "server: demote patient=true")
 	})
 }
 
 func TestAStopWaitsOnlyBrieflyForAServerThatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newMoving(t, false)
-		b.prover.missesChecks(time.Hour)
+		b.seeder.missesChecks(time.Hour)
 		b.after(2 * time.Second)
 		began := time.Now()
-		_ = b.Leave(t.Context(), 5*time.Second) // whether the close can be seen is not the matter
+		_ = b.Leave(t.Context(), 5*time.Second) // whether the demotion can be seen is not the matter
 		if took, did := time.Since(began), b.after(0); took > 2*standbyTime || slices.Contains(did, "server: drain") || len(did) == 0 {
 			t.Errorf("after %v: %q", took, did)
 		}
@@ -101,8 +101,8 @@ func TestAStopWaitsOnlyBrieflyForAServerThatHangs(t *testing.T) {
 func TestAMoveKillsOnlyAServerThatHangsBesideAnAbleStandby(t *testing.T) {
 	for name, row := range map[string]struct{ commits, able, moves bool }{
 		"it commits":            {commits: true, able: true},
-		"the partner can't":     {},
-		"the partner does best": {able: true, moves: true},
+		"the standby can't":     {},
+		"the standby does best": {able: true, moves: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -113,11 +113,11 @@ func TestAMoveKillsOnlyAServerThatHangsBesideAnAbleStandby(t *testing.T) {
 				if !row.able {
 					b.standbySays(proof.Facts{}, nil)
 				}
-				b.prover.missesChecks(time.Hour)
+				b.seeder.missesChecks(time.Hour)
 				b.after(2 * time.Second)
 				err := b.Demote(t.Context(), time.Second, true)
 				did := b.after(0)
-				ended := slices.Contains(did, "server: kill") || slices.Contains(did, "server: close patient=false")
+				ended := slices.Contains(did, "server: kill") || slices.Contains(did, "server: demote patient=false")
 				if errors.Is(err, ErrKept) == row.moves || ended != row.moves {
 					t.Errorf("%v, after %q", err, did)
 				}

@@ -20,10 +20,10 @@ func TestOnlyWhatWasNeverAcknowledgedIsTrimmed(t *testing.T) {
 		data  arbiter.Data
 		first string
 	}{
-		"its partner took over":     {arbiter.Data{Primary: "db2", Former: "db1", Clean: true}, "trim to 7"},
+		"its standby took over":     {arbiter.Data{Primary: "db2", Former: "db1", Clean: true}, "trim to 7"},
 		"somebody accepted a loss":  {arbiter.Data{Primary: "db2", Former: "db1"}, "start as 2"},
 		"another node wrote before": {arbiter.Data{Primary: "db2", Former: "db3", Clean: true}, "start as 2"},
-		"it is the writer":          {arbiter.Data{Primary: "db1", Former: "db2", Clean: true}, "start as 1"},
+		"it is the primary":         {arbiter.Data{Primary: "db1", Former: "db2", Clean: true}, "start as 1"},
 	} {
 		s := trimming{&server{tape: &tape{}}}
 		k := NewKeeper(Options{Server: s})

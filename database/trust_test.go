@@ -13,38 +13,41 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// A backup of a paired primary has the wait among its settings. A snapshot has its life and copy, too.
-func TestOlderDataThatWaitAreClosedAndKeepTheStandby(t *testing.T) {
+// A backup of a primary with a standby has the setting that makes commits wait. A snapshot also has
+// its run ID and its copy's ID.
+func TestOlderDataThatWaitAreDemotedAndKeepTheStandby(t *testing.T) {
 	for name, row := range map[string]struct {
 		alone       time.Duration
 		runID, copy string
 	}{
 		"a backup":                  {5 * time.Second, "new", "c9"},
 		"a backup, and never alone": {0, "new", "c9"},
-		"a snapshot":                {5 * time.Second, open.RunID, "c1"},
+		"a snapshot":                {5 * time.Second, writable.RunID, "c1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := newProving(t, row.alone, open, serving)
+				b := newCluster(t, row.alone, writable, serving)
 				b.after(1100 * time.Millisecond)
-				b.prover.set(func() {
-					b.prover.state, b.prover.fails["start"] = dbstate.State{}, errors.New("not yet")
+				b.seeder.set(func() {
+					b.seeder.state, b.seeder.fails["start"] = dbstate.State{}, errors.New("not yet")
 				})
 				b.after(3 * time.Second)
-				b.prover.set(func() {
-					b.prover.row, b.prover.state = dbstate.Heartbeat{Data: "D", Number: 20}, dbstate.State{Up: true, Writable: true, Waits: true, RunID: row.runID, Copy: row.copy}
+				b.seeder.set(func() {
+					b.seeder.row, b.seeder.state = dbstate.Heartbeat{Data: "D", Number: 20},
+						dbstate.State{Up: true, Writable: true, Waits: true, RunID: row.runID, Copy: row.copy}
 				})
 				did := b.after(time.Minute)
 				if b.Report().Writable || b.Fault() == "" || b.data().Standby != "db2" {
-					t.Errorf("open: %v, fault %q, partner %q, after %q", b.Report().Writable, b.Fault(), b.data().Standby, did)
+					t.Errorf("writable: %v, fault %q, standby %q, after %q", b.Report().Writable, b.Fault(),
+						b.data().Standby, did)
 				}
 			})
 		})
 	}
 }
 
-// reportOfPrimary has db1, which is a replica, hear facts of db2.
-func (b *proving) reportOfPrimary(f proof.Facts) {
+// reportOfPrimary passes a report from the primary db2 to the replica db1.
+func (b *cluster) reportOfPrimary(f proof.Facts) {
 	primary := two
 	primary.Report, primary.Fresh = arbiter.Served{Copy: "c2", Facts: f.String()}, true
 	b.Tell(dbstate.GroupState{Self: "db1", Data: b.data(), Holds: true, Members: []dbstate.Member{one, primary}})
@@ -52,17 +55,17 @@ func (b *proving) reportOfPrimary(f proof.Facts) {
 
 func TestNobodyFollowsAPrimaryThatLacksWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newProving(t, time.Minute, replica, follows)
+		b := newCluster(t, time.Minute, replica, follows)
 		b.after(time.Second)
 		b.reportOfPrimary(proof.Facts{Up: true, Lacks: "the data on db2 lack the writes of about 30 s"})
-		b.prover.set(func() { b.prover.state.Connected = false })
+		b.seeder.set(func() { b.seeder.state.Connected = false })
 		want(t, b.after(time.Minute))
 	})
 }
 
 func TestACopyWaitsForWordThatTheGapIsOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newProving(t, time.Minute, replica, follows)
+		b := newCluster(t, time.Minute, replica, follows)
 		b.reportOfPrimary(proof.Facts{Up: true, Writable: true, Gap: true, Breaks: "the log was reset"})
 		get := func() (io.ReadCloser, error) {
 			b.tape.add("a copy begins")
@@ -84,14 +87,14 @@ func TestACopyWaitsForWordThatTheGapIsOver(t *testing.T) {
 
 func TestWhatHappensToDetachedDataIsTheOperatorsMatter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newProving(t, time.Minute, open, serving)
+		b := newCluster(t, time.Minute, writable, serving)
 		b.after(1100 * time.Millisecond)
 		if err := b.agree(t.Context(), arbiter.Detach{Node: "db1", Group: "orders", Epoch: 3, Operator: "ann"}); err != nil {
 			t.Fatal(err)
 		}
 		b.after(2 * time.Second)
-		b.prover.set(func() {
-			b.prover.row, b.prover.state = dbstate.Heartbeat{},
+		b.seeder.set(func() {
+			b.seeder.row, b.seeder.state = dbstate.Heartbeat{},
 				dbstate.State{Up: true, Writable: true, RunID: "new", Copy: "c9"}
 		})
 		b.after(2 * time.Second)
@@ -105,13 +108,14 @@ func TestWhatHappensToDetachedDataIsTheOperatorsMatter(t *testing.T) {
 	})
 }
 
-// A primary with a standby starts its server only in a claim, and a node with a fault claims nothing.
+// A primary with a standby starts its server only when it claims the group, and a node with a fault
+// claims nothing.
 func TestAPrimaryWhoseDataWerePutBackMayClaimAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newProving(t, time.Minute, dbstate.State{}, serving)
+		b := newCluster(t, time.Minute, dbstate.State{}, serving)
 		b.after(time.Millisecond)
-		b.prover.set(func() {
-			b.prover.row, b.prover.state = dbstate.Heartbeat{Data: "D", Number: 49},
+		b.seeder.set(func() {
+			b.seeder.row, b.seeder.state = dbstate.Heartbeat{Data: "D", Number: 49},
 				dbstate.State{Up: true, RunID: "new", Copy: "c9"}
 		})
 		b.after(4 * time.Second)
@@ -121,7 +125,7 @@ func TestAPrimaryWhoseDataWerePutBackMayClaimAgain(t *testing.T) {
 		if b.after(time.Minute); b.Fault() == "" {
 			t.Error("older data are no fault")
 		}
-		b.prover.set(func() { b.prover.state = dbstate.State{} })
+		b.seeder.set(func() { b.seeder.state = dbstate.State{} })
 		if b.after(time.Minute); b.Fault() != "" {
 			t.Errorf("its server was stopped to put other data back, and it stays at fault: %s", b.Fault())
 		}
@@ -130,7 +134,7 @@ func TestAPrimaryWhoseDataWerePutBackMayClaimAgain(t *testing.T) {
 
 func TestAPrimaryReportsTheSlotsThatAMoveLoses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newProving(t, time.Minute, open, serving)
+		b := newCluster(t, time.Minute, writable, serving)
 		b.problem(dbstate.Problem{Code: problem.SlotNotCopied, Text: "lost"})
 		b.after(2 * time.Second)
 		if got := b.told().LeavesBehind; got != "lost" {

@@ -23,7 +23,7 @@ func TestARebuildStopsTheStandbyOnlyWhenNothingDependsOnIt(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := newProving(t, 5*time.Second, replica, follows)
+				b := newCluster(t, 5*time.Second, replica, follows)
 				b.standbySays(proof.Facts{Up: true, Writable: true, Waits: true}, nil)
 				b.after(time.Second)
 				ended := make(chan error, 1)

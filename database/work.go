@@ -5,7 +5,7 @@ import (
 	"errors"
 )
 
-// StandbyWatch is a primary's way to ask its standby's server.
+// StandbyWatch is the primary's connection to its standby's server, for a switchover.
 type StandbyWatch interface {
 	// AwaitApplied returns as soon as the standby has applied all that the primary had committed at
 	// the call. It waits until ctx ends, and fails earlier only if the standby can't be asked.

@@ -12,7 +12,7 @@ import (
 // checkEvery is how often a server's accounts are compared with a file that hasn't changed.
 const checkEvery = 5 * time.Second
 
-// Condition is how a server's account stands.
+// Condition is the state of a server's replication account.
 type Condition struct {
 	Primary bool
 	InTable bool       // the password is still in the table of an earlier release

@@ -40,12 +40,12 @@ type GroupState struct {
 // Member is one node that may hold the group.
 type Member struct {
 	Peer
-	RunID string // its server's incarnation; "" while that is down
+	RunID string // the [State.RunID] of its server; "" while that is down
 	Alive bool
 	// Report is what it last said of its server. Fresh says that the report is recent.
 	Report arbiter.Served
 	Fresh  bool
-	// Ineligible says why it would not take the group, whatever its data, or is "".
+	// Ineligible says why the member can't take the group even with complete data, or is "".
 	Ineligible string
 	// Outdated says that Report may be from before an outage of the ledger, on its side or on this one.
 	// Promised says that it still asks this node for promises, so its daemon runs.
@@ -65,13 +65,14 @@ type Peer struct {
 // Expected is what the ledger says of a server's place in its group.
 type Expected struct {
 	// Standby is set on the primary: the only replica whose acknowledgement may end a commit. It is
-	// zero while the ledger names none; Pair then names the next one.
+	// zero while the ledger names none; EnableSync then names the next one.
 	Standby Peer
 	// Members are the servers of all other members.
 	Members []Peer
 	// MayAcknowledge is set on the primary of three or more members: those that are not known to be
-	// asynchronous. Where any replica's acknowledgement counts, Pair shuts them out, except for its
-	// standby. Such a member is let in again when it has left this list, or the ledger has no standby.
+	// asynchronous. Where any replica's acknowledgement counts, EnableSync shuts them out, except
+	// for its standby. Such a member is let in again when it has left this list, or the ledger has
+	// no standby.
 	MayAcknowledge []Peer
 	// Fork is the [State.Position] at which the primary took over as the standby, if it did. It
 	// acknowledged no commit of the previous primary beyond that.
@@ -83,7 +84,7 @@ type Expected struct {
 	// Unfenced says that the standby may take over while the primary still has power.
 	Unfenced bool
 	// AloneAfter is the group's alone_after, or 0 for never. If commits don't wait yet after that
-	// long, the driver's Open leaves the server read-only, and returns database.ErrNotInForce.
+	// long, the driver's Promote leaves the server read-only, and returns database.ErrNotInForce.
 	AloneAfter time.Duration
 }
 

@@ -14,15 +14,15 @@ type State struct {
 	// Up says that it answers on a connection that solevip keeps. Logins may be slow or refused.
 	Up       bool
 	Writable bool // by clients
-	// RunID is a text that changes when the server may have forgotten what it acknowledged as a replica. It holds
-	// neither spaces nor control characters.
+	// RunID is a text that changes when the server may have forgotten what it acknowledged as a
+	// replica. It contains no spaces and no control characters.
 	RunID string
 	// Started changes with each start of the server. A rehearsal needs it.
 	Started string
 	// Copy identifies this copy of the data: one word that stays through restarts and rewinds, and
 	// changes when the files are replaced or restored. It is "" where that isn't known.
 	Copy string
-	// Recovery is set during an operator's point-in-time recovery, which Complete ends.
+	// Recovery is set during an operator's point-in-time recovery, which CatchUp ends.
 	Recovery Recovery
 	// Position is the end of its log, in the server's notation.
 	Position string
@@ -90,7 +90,7 @@ type State struct {
 
 // Replay is what a promotion would find on a replica. The zero value promises nothing.
 type Replay struct {
-	// Blocked names an obstacle to replay that Complete removes: a session, or a pause.
+	// Blocked names an obstacle to replay that CatchUp removes: a session, or a pause.
 	// [State.Unsure] may repeat it; any other text there counts as a second obstacle.
 	Blocked string
 	// SmallBacklog says that the received log would take at most about 30 s to replay.
@@ -99,7 +99,7 @@ type Replay struct {
 	Pending bool
 	// Paused says that somebody has stopped replay without an error, as a dump does to note its position.
 	Paused bool
-	// Refused says that somebody has started replay, and a setting of solevip's has stopped it. Mend
+	// Refused says that somebody has started replay, and a setting of solevip's has stopped it. Fix
 	// then starts it again, and changes nothing else.
 	Refused bool
 }
@@ -127,13 +127,13 @@ type Stall struct {
 // Obstacle is what a commit waits for.
 type Obstacle int
 
-// The obstacles. Another server does better only where it is the storage or the server itself.
+// The obstacles. A failover helps only if the obstacle is the storage or the server itself.
 const (
 	// OnUnknown means that no heartbeat is under way, or that the server did not say.
 	OnUnknown Obstacle = iota
 	// OnLock is a lock that a session holds or waits for, such as a backup's.
 	OnLock
-	// OnStandby is the standby's answer, also to a commit ahead in the queue.
+	// OnStandby is the standby's acknowledgement, of this commit or of one ahead in the queue.
 	OnStandby
 	// OnQueue is a turn behind clients' work that advances, such as a large commit.
 	OnQueue

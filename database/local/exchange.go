@@ -86,8 +86,8 @@ func Finishing(parent context.Context) (context.Context, context.CancelFunc) {
 	return ctx, func() { release(); cancel(nil) }
 }
 
-// Fix ends what a crash interrupted: the old data come back, unless the new ones had all taken
-// their place.
+// Fix cleans up an exchange that a crash interrupted. It restores the old data, unless all of the
+// new data were already in place.
 func (e Exchange) Fix() error {
 	if err := e.user().Check(); err != nil {
 		return err

@@ -21,7 +21,7 @@ func TestContract(t *testing.T) {
 	contract.Run(t, contract.Subject{
 		New: newContractMember,
 		Traits: map[contract.Trait]string{
-			contract.CompleteKeepsSource: "the server discards its relay log if both replication threads stop",
+			contract.CatchUpKeepsSource: "the server discards its relay log if both replication threads stop",
 		},
 		Lab: []string{
 			"Follow replicates, and may be repeated",

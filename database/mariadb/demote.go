@@ -13,7 +13,7 @@ import (
 	"github.com/solevip/solevip/database/local"
 )
 
-// demotion records what demote or drain has changed, for undoDemote.
+// demotion records what demote or drain has changed, for UndoDemote.
 type demotion struct {
 	process local.Process
 	events  bool // the event scheduler ran
@@ -65,7 +65,7 @@ func (ro *role) demoteGracefully(ctx context.Context, patient bool) error {
 	})
 }
 
-// beginDemotion records what undoDemote must restore, and stops scheduled events and the heartbeat.
+// beginDemotion records what UndoDemote must restore, and stops scheduled events and the heartbeat.
 func (ro *role) beginDemotion(ctx context.Context, c *session, f facts) error {
 	if f.writable() {
 		ro.mu.Lock()

@@ -11,8 +11,8 @@ import (
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
-// TestClose: whatever clients do, soon nobody writes any more; and it can be taken back.
-func TestClose(t *testing.T) {
+// TestDemote: whatever clients do, soon nobody writes any more; and it can be taken back.
+func TestDemote(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t)
 	a.do("INSERT INTO shop.orders SELECT seq + 5000000, 'a' FROM (WITH RECURSIVE r AS (SELECT 1 AS seq UNION ALL SELECT seq + 1 FROM r WHERE seq < 200) SELECT seq FROM r) AS s")
@@ -79,8 +79,8 @@ func TestClose(t *testing.T) {
 	}
 }
 
-// TestPatientClose: a planned move waits for a long write, or ends with everything as it was.
-func TestPatientClose(t *testing.T) {
+// TestPatientDemote: a planned move waits for a long write, or ends with everything as it was.
+func TestPatientDemote(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t, "--event-scheduler=ON")
 	a.do("SET GLOBAL event_scheduler = ON", "INSERT INTO shop.orders VALUES (1000000, 'a')")

@@ -27,7 +27,7 @@ func (in *installer) Detach(ctx context.Context, primary bool) ([]database.Step,
 			return nil, err
 		}
 	}
-	resumes, opens := len(steps) > 0, primary && f.set["read_only"] != "OFF"
+	resumes, promotes := len(steps) > 0, primary && f.set["read_only"] != "OFF"
 	semiSync := f.set["rpl_semi_sync_master_enabled"] == "ON" || f.set["rpl_semi_sync_slave_enabled"] == "ON"
 	if semiSync || f.set["rpl_semi_sync_master_timeout"] == mysqlbase.WaitForever {
 		off := func(ctx context.Context) error {
@@ -35,10 +35,10 @@ func (in *installer) Detach(ctx context.Context, primary bool) ([]database.Step,
 		}
 		steps = append(steps, database.Step{Text: "turn semi-synchronous replication off: commits no longer wait for a replica", Do: off})
 	}
-	if opens {
+	if promotes {
 		steps = append(steps, database.PromoteStep(in.server))
 	}
-	if resumes || opens || f.hasOwnStatements() { // those two steps may add some
+	if resumes || promotes || f.hasOwnStatements() { // those two steps may add some
 		steps = append(steps, database.Step{
 			Text: "remove solevip's statements from init_connect and init_slave; administrators can write",
 			Do:   in.removeOwnStatements,

@@ -24,7 +24,7 @@ func (n *node) reload(e dbstate.Expected) {
 	n.Expect(e)
 }
 
-// copyFrom has a server replicate as somebody would by hand.
+// copyFrom makes the server replicate from the primary, as an operator would by hand.
 func (n *node) copyFrom(primary *node, user, acknowledges string) {
 	n.do("STOP SLAVE", "SET GLOBAL rpl_semi_sync_slave_enabled = "+acknowledges,
 		"CHANGE MASTER TO MASTER_HOST = '127.0.0.1', MASTER_PORT = "+primary.get("SELECT @@port")+", MASTER_USER = '"+user+
@@ -44,8 +44,8 @@ func (n *node) awaitReaders(count int) (readers []reader) {
 	return readers
 }
 
-// TestOnlyTheStandbyAnswers: other replicas neither stand in for the standby nor drive it away. All of
-// them are on its machine, which the primary knows by name.
+// Other replicas can't acknowledge in the standby's place, and don't displace it. All of them are
+// on the standby's machine, which the primary knows by name.
 func TestOnlyTheStandbyAnswers(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()

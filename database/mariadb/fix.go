@@ -8,7 +8,7 @@ import (
 	"github.com/solevip/solevip/database/internal/relaysync"
 )
 
-// Fix stops both threads of a replica only for a new login, or other TLS settings.
+// Fix stops both replication threads only to change the replica's login or its TLS settings.
 func (re *replication) Fix(ctx context.Context) error {
 	return re.db.withFacts(ctx, func(c *session, f facts) (err error) {
 		if f.replica.refused() { // also during a maintenance, so nothing else is changed

@@ -13,8 +13,7 @@ import (
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
-// TestErrantTransactions: a former primary with a write of its own isn't joined, and the write is
-// shown.
+// A former primary with an errant transaction doesn't follow, and the error shows that transaction.
 func TestErrantTransactions(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t, "--binlog-format=ROW")

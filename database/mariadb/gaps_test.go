@@ -33,8 +33,8 @@ func (n *node) expectNoGap() {
 	}
 }
 
-// A look has several statements, and Follow may come between them.
-func TestAFormerPrimarysOwnTurnIsNoSkip(t *testing.T) {
+// A check has several statements, and Follow may come between them.
+func TestAFormerPrimaryDoesNotTakeItsOwnWritesForSkipped(t *testing.T) {
 	tier.Lab(t)
 	a, b := newServers(t)
 	b.applies(a, 1)

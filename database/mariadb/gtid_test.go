@@ -12,7 +12,7 @@ func parse(t *testing.T, text string) position {
 }
 
 func TestBeyond(t *testing.T) {
-	for _, row := range []struct{ name, own, primary, extra string }{
+	for _, row := range []struct{ name, own, primary, errant string }{
 		{"the same", "0-1-9,0-2-4", "0-1-9,0-2-4", ""},
 		{"behind", "0-1-8", "0-1-9", ""},
 		{"one more", "0-1-10", "0-1-9", "0-1-10"},
@@ -22,8 +22,8 @@ func TestBeyond(t *testing.T) {
 		{"another domain", "0-1-9,7-1-1", "0-1-9", "7-1-1"},
 		{"nothing was ever written", "", "0-1-9", ""},
 	} {
-		if got := parse(t, row.own).beyond(parse(t, row.primary)).String(); got != row.extra {
-			t.Errorf("%s: %q, want %q", row.name, got, row.extra)
+		if got := parse(t, row.own).beyond(parse(t, row.primary)).String(); got != row.errant {
+			t.Errorf("%s: %q, want %q", row.name, got, row.errant)
 		}
 	}
 }

@@ -307,7 +307,7 @@ func (n *node) get(query string) string {
 	return out.String
 }
 
-// check is the state, as soon as the server has the time to say all of it.
+// check returns the server's state, and retries until a check is complete.
 func (n *node) check() (state dbstate.State) {
 	n.t.Helper()
 	n.await("it says how it stands", func() bool {

@@ -25,8 +25,8 @@ func (n *node) losePower(orders *customers, fate unsynced.Fate, file string) {
 	}
 }
 
-// A replica doesn't sync its files with each event. After a power cut it is not counted on, and
-// fetches what it lacks once more.
+// A replica doesn't sync its files with each event. So after a power cut it no longer counts as
+// complete, and fetches the missing events again.
 func TestStandbyWithTornFilesFollows(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t)
@@ -45,7 +45,7 @@ func TestStandbyWithTornFilesFollows(t *testing.T) {
 }
 
 // The primary is gone for good as well, and a person accepts the loss.
-func TestStandbyWithTornFilesOpens(t *testing.T) {
+func TestStandbyWithTornFilesIsPromoted(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	for _, fate := range unsynced.Fates {
@@ -62,7 +62,7 @@ func TestStandbyWithTornFilesOpens(t *testing.T) {
 }
 
 // After a reboot the server may get the same process id at the same clock tick.
-func TestLifeEndsAlthoughTheProcessLooksTheSame(t *testing.T) {
+func TestRunIDChangesAlthoughTheProcessLooksTheSame(t *testing.T) {
 	tier.Lab(t)
 	for _, option := range []string{"--skip-slave-start=0", "--skip-slave-start=1"} {
 		t.Run(option, func(t *testing.T) {

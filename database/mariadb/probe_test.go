@@ -22,7 +22,7 @@ import (
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
-// sendingHeartbeats commits heartbeats, as the keeper does, until the function that it returns is called.
+// sendingHeartbeats commits heartbeats, as the keeper does, until stop is called.
 func (n *node) sendingHeartbeats() (stop func()) {
 	ctx, cancel := context.WithCancel(n.ctx())
 	var heartbeats sync.WaitGroup
@@ -244,7 +244,7 @@ func TestASlowLoginAtTheStandbyServesTheNextAttempt(t *testing.T) {
 	must(t, a.EnableSync(a.ctx(), b.peer))
 }
 
-func TestAPrimaryWithAFullDiskSaysSoAndCloses(t *testing.T) {
+func TestAPrimaryWithAFullDiskSaysSoAndIsDemoted(t *testing.T) {
 	tier.Lab(t)
 	disk := t.TempDir()
 	if err := syscall.Mount("tmpfs", disk, "tmpfs", 0, "size=4m"); err != nil {

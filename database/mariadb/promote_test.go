@@ -13,7 +13,7 @@ import (
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
-// TestRunID: it lasts as long as the relay log.
+// The run ID lasts as long as the relay log.
 func TestRunID(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t)
@@ -139,8 +139,8 @@ func text(state dbstate.State) string {
 	return strings.Join(out, "\n")
 }
 
-// TestCheckWhileReplicationStops: to stop the receiver takes a while when the source hangs.
-// Meanwhile the state is as it was.
+// Stopping the receiver takes a while when the source hangs. Meanwhile Check returns the previous
+// state.
 func TestCheckWhileReplicationStops(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t)

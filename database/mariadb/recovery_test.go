@@ -10,7 +10,8 @@ import (
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
-// cutPrimary returns a former primary that has cut order 2 after a crash, and its successor, which has it.
+// cutPrimary returns a former primary whose crash recovery has removed order 2, and its successor,
+// which has that order.
 func cutPrimary(t *testing.T) (a, b *node) {
 	a, b = newServers(t)
 	a.do("INSERT INTO shop.orders VALUES (1, 'kept')")
@@ -92,7 +93,7 @@ func TestAGTIDThatIsUsedAgainHidesNoLoss(t *testing.T) {
 	must(t, b.EnableSync(b.ctx(), a.peer))
 }
 
-func TestWritesOfAServerThatWasOpenedAfterItsCrashAreNotSuspected(t *testing.T) {
+func TestWritesOfAServerThatWasPromotedAfterItsCrashAreNotSuspected(t *testing.T) {
 	tier.Lab(t)
 	a, b := newServers(t)
 	must(t, a.Kill(a.ctx()))

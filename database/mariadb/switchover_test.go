@@ -35,7 +35,8 @@ func TestRolesAreSwapped(t *testing.T) {
 	}
 }
 
-// TestTheWatchedStandbyNeedsNoNewLogin, so the former primary follows it sooner.
+// The connection of the standby watch is reused, so the former primary follows its successor
+// sooner.
 func TestTheWatchedStandbyNeedsNoNewLogin(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t)

@@ -20,8 +20,8 @@ func TestContract(t *testing.T) {
 	contract.Run(t, contract.Subject{
 		New: newContractMember,
 		Traits: map[contract.Trait]string{
-			contract.CompleteKeepsSource: "removing the source would delete the relay log",
-			contract.PairEvicts:          "a login with a replica's UUID stops that replica for good",
+			contract.CatchUpKeepsSource: "removing the source would delete the relay log",
+			contract.EnableSyncEvicts:   "a login with a replica's UUID stops that replica for good",
 		},
 		Lab: []string{
 			"Follow replicates, and may be repeated",

@@ -49,7 +49,7 @@ func TestStandbyWithTornRelayLogFollows(t *testing.T) {
 }
 
 // The primary is gone for good as well, and a person accepts the loss.
-func TestStandbyWithTornRelayLogOpens(t *testing.T) {
+func TestStandbyWithTornRelayLogIsPromoted(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	for _, fate := range unsynced.Fates {

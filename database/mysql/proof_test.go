@@ -24,7 +24,7 @@ func (n *node) expect(standby *node, l *link) {
 	standby.Expect(dbstate.Expected{Members: []dbstate.Peer{l.peer}})
 }
 
-// heartbeat commits a heartbeat in the background, and delivers how it ended.
+// heartbeat commits a heartbeat in the background, and returns a channel for its result.
 func (n *node) heartbeat() <-chan error {
 	ended := make(chan error, 1)
 	go func() {

@@ -38,9 +38,9 @@ func (d dataDir) noteOrdered(promotions []string) {
 // GTIDs.
 func (d dataDir) uncheckedPromotions(ctx context.Context, c session, all []string, theirs string) ([]string, error) {
 	ordered, _ := local.ReadNote(filepath.Join(d.o.Data, orderNote))
-	opened, _ := local.ReadNote(filepath.Join(d.o.Data, promotedNote))
+	promotedAt, _ := local.ReadNote(filepath.Join(d.o.Data, promotedNote))
 	for i, promoted := range all {
-		unchecked, err1 := c.lacking(ctx, promoted, string(ordered), string(opened))
+		unchecked, err1 := c.lacking(ctx, promoted, string(ordered), string(promotedAt))
 		foreign, err2 := c.lacking(ctx, promoted, theirs)
 		if err := cmp.Or(err1, err2); err != nil || unchecked == "" || foreign != "" {
 			return all[:i], err

@@ -165,9 +165,9 @@ const (
 	wakeAfter = 30 * time.Millisecond
 )
 
-// DisableSync doesn't let logins pause. The server locks its global variables until the thread that
-// reads acknowledgements has ended, and that sleeps for up to a second unless a replica's connection
-// closes. The replica reconnects by itself.
+// DisableSync avoids a pause of logins. The server locks its global variables until the thread that
+// reads acknowledgements has ended, and that thread sleeps for up to a second unless a replica's
+// connection closes. The replica reconnects by itself.
 func (r *replication) DisableSync(ctx context.Context) error {
 	switcher, err := r.host.Switch(ctx) // first: while logins are blocked, only one connection may be left
 	if err != nil {

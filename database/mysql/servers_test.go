@@ -251,7 +251,7 @@ func (n *node) has(orders string) {
 	}
 }
 
-// check is the state, as soon as the server has the time to say all of it.
+// check returns the server's state, and retries until a check is complete.
 func (n *node) check() (s dbstate.State) {
 	n.t.Helper()
 	n.await("it answers", func() bool {
@@ -340,8 +340,8 @@ func carry(to, from net.Conn, budget *atomic.Int64) {
 	}
 }
 
-// TestStartingClosedIsTakenBack: it is the last step of a setup, and can be undone.
-func TestStartingClosedIsTakenBack(t *testing.T) {
+// TestStartingReadOnlyIsTakenBack: it is the last step of a setup, and can be undone.
+func TestStartingReadOnlyIsTakenBack(t *testing.T) {
 	tier.Lab(t)
 	a := newServer(t, "")
 	must(t, a.Promote(a.ctx, false))

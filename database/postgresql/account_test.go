@@ -41,7 +41,7 @@ func TestASchemaOfAnotherRoleIsRefused(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	n := newNode(t, "a")
-	n.open()
+	n.promote()
 	n.do(`DROP SCHEMA solevip CASCADE; CREATE ROLE tenant; CREATE SCHEMA solevip AUTHORIZATION tenant; SET LOCAL ROLE tenant;
 		CREATE VIEW solevip.account AS SELECT 'solevip_replica' AS name, 'chosen' AS password`)
 	if password, err := n.conns.password(n.ctx()); !errors.Is(err, database.ErrNotSetUp) {
@@ -69,7 +69,7 @@ func TestTheSetupAdmitsTheAccountUnlessARuleNamesIt(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	n := newNode(t, "a")
-	n.open()
+	n.promote()
 	c, err := n.conns.session(n.ctx())
 	must(t, err)
 	defer c.Close()

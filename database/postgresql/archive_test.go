@@ -81,7 +81,7 @@ func (n *node) heartbeat() {
 	must(n.t, err)
 }
 
-// TestTheNextPrimaryArchivesTheBacklog, without the former one.
+// The next primary archives the backlog without help from the former one.
 func TestTheNextPrimaryArchivesTheBacklog(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
@@ -159,7 +159,8 @@ func TestAFileThatIsInheritedInVain(t *testing.T) {
 	}
 }
 
-// TestWhatOnlyTheFormerPrimaryHas is reported by both, and archived when the archive works again.
+// Both servers report WAL that only the former primary has. It is archived when the archive works
+// again.
 func TestWhatOnlyTheFormerPrimaryHas(t *testing.T) {
 	tier.Lab(t)
 	s := newShelf(t)

@@ -133,7 +133,7 @@ func TestSlowLoginsAreNoDeath(t *testing.T) {
 	}
 }
 
-// TestALateCheckKeepsTheServerUp: and a session that hangs alone is replaced.
+// A late check doesn't report the server as down, and a single session that hangs is replaced.
 func TestALateCheckKeepsTheServerUp(t *testing.T) {
 	tier.Lab(t)
 	a := lone(t)

@@ -25,7 +25,7 @@ func TestContract(t *testing.T) {
 	contract.Run(t, contract.Subject{
 		New: newContractMember,
 		Traits: map[contract.Trait]string{
-			contract.CloseShutsDown:   "a primary can't become a standby while it runs",
+			contract.DemoteShutsDown:  "a primary can't become a standby while it runs",
 			contract.SyncsReceivedLog: "a standby acknowledges WAL only after it has flushed it",
 			contract.RenewsNothing:    "Follow removes a tail by a rewind",
 			contract.WaitsByName:      "synchronous_standby_names has one name",

@@ -22,7 +22,7 @@ const lastCheckpointTime = 3 * time.Second
 // quitTime is how long a server may take to end after that.
 const quitTime = 5 * time.Second
 
-// Demote stops a primary, and leaves a standby as it is.
+// Demote shuts a primary down, and leaves a standby as it is.
 func (r *role) Demote(ctx context.Context, patient bool) error {
 	if r.lifecycle.lingers() || !r.pg.runs() && !pgsql.Listens(r.pg.endpoint().Socket()) {
 		return nil

@@ -14,13 +14,13 @@ import (
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
-// TestClose: a closed server acknowledges nothing, and comes back as a standby with all that it
+// TestDemote: a closed server acknowledges nothing, and comes back as a standby with all that it
 // acknowledged, whoever starts it.
-func TestClose(t *testing.T) {
+func TestDemote(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a")
-	a.open()
+	a.promote()
 	orders := a.shop(3)
 	orders.more(10)
 	busy := make(chan error, 1)
@@ -65,8 +65,8 @@ func TestClose(t *testing.T) {
 	}
 }
 
-// TestPatientClose: a planned move waits for a long write, or ends with everything as it was.
-func TestPatientClose(t *testing.T) {
+// TestPatientDemote: a planned move waits for a long write, or ends with everything as it was.
+func TestPatientDemote(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t)
 	c, err := a.client(a.ctx())
@@ -113,7 +113,7 @@ func TestKillEndsAll(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a")
-	a.open()
+	a.promote()
 	c, err := a.client(a.ctx())
 	must(t, err)
 	go c.Exec(a.ctx(), "DO 'BEGIN LOOP END LOOP; END'").ReadAll()
@@ -137,7 +137,7 @@ func TestAMoveWaitsForAllButThePostmaster(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a", "logging_collector = on")
-	a.open()
+	a.promote()
 	a.awaitBackground()
 	first, checkpointer, logger := a.pg.postmaster(), a.child("checkpointer"), a.child("logger")
 	must(t, checkpointer.Signal(syscall.SIGSTOP))

@@ -55,7 +55,7 @@ func TestTakeOverFromALivingPrimary(t *testing.T) {
 }
 
 // pg_stat_wal_receiver doesn't show a receiver that is logging in on a frozen primary.
-func TestCompleteAwaitsAConnectingReceiver(t *testing.T) {
+func TestCatchUpAwaitsAConnectingReceiver(t *testing.T) {
 	tier.Long(t)
 	a, b := newPair(t, "wal_retrieve_retry_interval = 100ms")
 	must(t, a.conns.with(func(c *session, ctx context.Context) error {

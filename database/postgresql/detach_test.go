@@ -25,7 +25,7 @@ func TestDetachedServersAreOrdinary(t *testing.T) {
 	}
 }
 
-func TestADetachOpensAClosedPrimary(t *testing.T) {
+func TestADetachPromotesAReadOnlyPrimary(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a")

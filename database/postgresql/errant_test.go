@@ -138,7 +138,7 @@ func TestHeartbeatsAreNotMissed(t *testing.T) {
 	}
 	idle(1)
 	must(t, a.Kill(a.ctx()))
-	a.open()
+	a.promote()
 	idle(2)
 	must(t, a.Kill(a.ctx()))
 	b.takeOver()
@@ -182,7 +182,7 @@ func (n *node) readsArchive() bool {
 	return strings.HasPrefix(n.get("SELECT current_setting('restore_command')"), "cp ")
 }
 
-// TestAFormerPrimaryIsComparedBeforeItReadsTheArchive, in which the new timeline is by then.
+// A former primary is compared before it reads the archive, which has the new timeline by then.
 func TestAFormerPrimaryIsComparedBeforeItReadsTheArchive(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()

@@ -110,7 +110,7 @@ func TestAnEvictionThatIsCutShortIsRecorded(t *testing.T) {
 	}
 }
 
-func TestPairYieldsToAnEviction(t *testing.T) {
+func TestEnableSyncYieldsToAnEviction(t *testing.T) {
 	tier.Lab(t)
 	a, _ := withForeignReplica(t)
 	who, before := a.awaited(), a.replication.sync.written()
@@ -126,7 +126,7 @@ func TestPairYieldsToAnEviction(t *testing.T) {
 	}
 }
 
-func TestPairClearsOnlyEarlierEvictions(t *testing.T) {
+func TestEnableSyncClearsOnlyEarlierEvictions(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t)
 	for evicted, want := range map[wal.LSN]wal.LSN{1: 0, wal.Endless: wal.Endless} {

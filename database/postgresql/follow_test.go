@@ -30,7 +30,7 @@ func lonely(t *testing.T, settings ...string) (a, b *node, there int, waiting *c
 	return a, b, there, waiting
 }
 
-// TestOldPrimaryReturns without what nobody was told of, and with its own settings.
+// A former primary returns without its unacknowledged commits, and keeps its own settings.
 func TestOldPrimaryReturns(t *testing.T) {
 	tier.Lab(t)
 	for _, crash := range []bool{true, false} {
@@ -81,8 +81,8 @@ func TestOldPrimaryReturns(t *testing.T) {
 	}
 }
 
-// TestErrant: what clients were told of is never removed. It is shown, and nothing changes until
-// there is a copy.
+// Acknowledged commits are never removed. They are reported as errant, and nothing changes until
+// the server gets a new copy.
 func TestErrant(t *testing.T) {
 	tier.Lab(t)
 	for _, row := range []struct {
@@ -141,7 +141,7 @@ func TestSameTimeline(t *testing.T) {
 	a, b := newPair(t)
 	b.do("ALTER SYSTEM SET primary_conninfo = ''", "SELECT pg_reload_conf()")
 	must(t, a.Kill(a.ctx()))
-	a.open()
+	a.promote()
 	b.takeOver()
 	a.do("INSERT INTO public.orders VALUES (1, 'a')")
 	b.do("INSERT INTO public.orders VALUES (1, 'b')", "INSERT INTO public.orders VALUES (2, 'b')", "INSERT INTO public.orders VALUES (3, 'b')")
@@ -154,7 +154,7 @@ func TestSameTimeline(t *testing.T) {
 	}
 }
 
-// followAndNeverAskForACopy looks at the server all through a rewind.
+// followAndNeverAskForACopy runs Follow, and checks the server throughout the rewind.
 func (n *node) followAndNeverAskForACopy(primary dbstate.Peer) {
 	n.t.Helper()
 	done := make(chan error, 1)

@@ -16,7 +16,7 @@ import (
 func lone(t *testing.T, more ...string) *node {
 	t.Parallel()
 	a := newNode(t, "a", more...)
-	a.open()
+	a.promote()
 	return a
 }
 
@@ -69,13 +69,13 @@ func TestGoneAsSoonAsThatIsCertain(t *testing.T) {
 	}
 	first.Signal(syscall.SIGCONT)
 	must(t, lingers.Kill(a.ctx()))
-	a.open()
+	a.promote()
 
 	_, lingers = a.visitor()
 	must(t, lingers.Signal(syscall.SIGSTOP))
 	must(t, a.pg.postmaster().Kill(a.ctx()))
 	a.isDown(dbstate.ProcessGone)
-	a.open()
+	a.promote()
 }
 
 // TestCommitsAndStalls: only a committed write counts, and the heartbeat's obstacle is named.

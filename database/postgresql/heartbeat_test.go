@@ -17,7 +17,7 @@ func heartbeat(number uint64) dbstate.Heartbeat {
 	return dbstate.Heartbeat{Data: "shop1", Number: number}
 }
 
-// heartbeatInVain begins a heartbeat, and returns when that waits.
+// heartbeatInVain begins a heartbeat, and returns once its commit waits for the standby.
 func (n *node) heartbeatInVain(ctx context.Context, number uint64) <-chan error {
 	ended := make(chan error, 1)
 	go func() { _, err := n.CommitHeartbeat(ctx, heartbeat(number)); ended <- err }()

@@ -46,7 +46,7 @@ func (n *node) sees(what string, is func(dbstate.State) bool) (s dbstate.State) 
 	return s
 }
 
-// check waits for a whole look: on a busy machine some run out of time.
+// check retries until a check is complete, because some run out of time on a busy machine.
 func (n *node) check() (s dbstate.State) {
 	n.t.Helper()
 	n.await("it says how it stands", func() bool {
@@ -96,7 +96,8 @@ func (n *node) streams() {
 	n.sees("it streams", func(s dbstate.State) bool { return s.Connected })
 }
 
-// TestACopyOfTheStandby: all run at one address, so only the standby's own word tells them apart.
+// The standby and its copies run at one address, so the primary must ask the standby to tell them
+// apart.
 func TestACopyOfTheStandby(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t)
@@ -173,8 +174,8 @@ func TestACopyOfTheStandby(t *testing.T) {
 	b.has(orders)
 }
 
-// TestABackupOfAnEarlierReleasesStandby has the password, the name and the slot. The standby gets
-// others without leaving the pair.
+// A backup of an earlier release's standby has its password, name and slot. The standby gets new
+// ones without losing its role.
 func TestABackupOfAnEarlierReleasesStandby(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t)

@@ -18,7 +18,7 @@ func TestSetupRestart(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a")
-	a.open()
+	a.promote()
 	a.do("CREATE UNLOGGED TABLE public.sessions AS SELECT 1 AS id")
 	plan := database.Plan{Group: "shop", Data: true}
 	if cautions, err := a.Cautions(a.ctx(), plan); err != nil || len(cautions) != 1 || !strings.Contains(cautions[0].Text, "public.sessions in postgres") {
@@ -64,7 +64,7 @@ func TestCopyKeepsLinkedLog(t *testing.T) {
 	a, b := newNode(t, "a"), newNode(t, "b")
 	must(t, os.Rename(b.pg.data().Path("pg_wal"), b.dir+"/disk"))
 	must(t, os.Symlink(b.dir+"/disk", b.pg.data().Path("pg_wal")))
-	a.open()
+	a.promote()
 	a.do("INSERT INTO public.orders VALUES (1, 'a')")
 	must(t, a.copyTo(b, 0))
 	if target, err := os.Readlink(b.pg.data().Path("pg_wal")); target != b.dir+"/disk" || b.get("SELECT who FROM public.orders") != "a" {
@@ -76,7 +76,7 @@ func TestARollbackRemovesEverySetting(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	a := newNode(t, "a")
-	a.open()
+	a.promote()
 	a.do("ALTER SYSTEM SET wal_receiver_timeout = '77s'", "SELECT pg_reload_conf()") // needs no restart
 	a.await("the setting", func() bool { return a.get("current_setting('wal_receiver_timeout')") == "77s" })
 	steps, err := a.Setup(a.ctx(), database.Plan{Data: true})

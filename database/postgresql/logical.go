@@ -50,7 +50,7 @@ func (ls *logicalSlots) readStandby(ctx context.Context, c *session, f replstate
 		known = ls.primary.Get(ctx, ls.reads, peerQuery("slots"), func(ctx context.Context) (primarySlots, error) { return ls.askPrimary(ctx, f.Follows(), own), nil })
 	}
 	if known.source == f.Follows() {
-		standby.Primaries, lacked = known.slots, known.lacked
+		standby.PrimarySlots, lacked = known.slots, known.lacked
 	}
 	return standby, lacked, nil
 }
@@ -59,7 +59,7 @@ func (ls *logicalSlots) readStandby(ctx context.Context, c *session, f replstate
 func (ls *logicalSlots) askPrimary(ctx context.Context, source netip.AddrPort, own logical.Standby) primarySlots {
 	was := ls.primary.Last()
 	err := ls.conns.onPrimary(ctx, source, func(there *session) (err error) {
-		own.Primaries, err = logical.Slots(ctx, there.Rows)
+		own.PrimarySlots, err = logical.Slots(ctx, there.Rows)
 		return err
 	})
 	switch {
@@ -70,7 +70,7 @@ func (ls *logicalSlots) askPrimary(ctx context.Context, source netip.AddrPort, o
 	case was.lacked.IsZero() || was.source != source:
 		was.lacked = time.Now()
 	}
-	return primarySlots{source, own.Primaries, was.lacked}
+	return primarySlots{source, own.PrimarySlots, was.lacked}
 }
 
 // problems omits what can't be read, because a lossless failover doesn't depend on it.

@@ -12,7 +12,7 @@ func TestKeptDataNeedTheAccountOrAStream(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	a, kept := newNode(t, "a"), database.Plan{Managed: true, Kept: true}
-	a.open()
+	a.promote()
 	_, err := a.Setup(a.ctx(), kept)
 	must(t, err)
 	a.do("DROP SCHEMA solevip CASCADE")

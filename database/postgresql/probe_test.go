@@ -24,7 +24,7 @@ func (n *node) change(statements ...string) dbstate.State {
 	return n.sees("it answers", func(s dbstate.State) bool { return s.Unsure == "" })
 }
 
-// TestTheNextCheckShowsIt: each way in which commits stop waiting for the standby alone.
+// The next check shows each way in which commits stop waiting for only the standby.
 func TestTheNextCheckShowsIt(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t)
@@ -136,12 +136,12 @@ func TestAStandbyThatDoesNotApply(t *testing.T) {
 	}
 }
 
-// TestTheFirstCheckAfterItsDeath finds the server gone, also while a child has no title yet.
+// The first check after the server's death finds it gone, even while a child has no title yet.
 func TestTheFirstCheckAfterItsDeath(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a")
-	a.open()
+	a.promote()
 	a.awaitBackground()
 	silent, err := new(net.Dialer).DialContext(a.ctx(), "unix", a.pg.endpoint().Socket())
 	must(t, err)

@@ -27,7 +27,7 @@ func TestProblems(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a")
-	a.open()
+	a.promote()
 	a.do("ALTER SYSTEM RESET fsync", "SELECT pg_reload_conf()") // off in the file
 	a.await("it is told of fsync", func() bool { return strings.Contains(text(a.Check(a.ctx())), "fsync") })
 	a.do("ALTER SYSTEM SET fsync = on", "SELECT pg_reload_conf()")
@@ -68,7 +68,7 @@ func TestSetup(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a")
-	a.open()
+	a.promote()
 	a.change("ALTER SYSTEM RESET listen_addresses", "ALTER SYSTEM SET fsync = on")
 	want := []string{
 		"let solevip_replica connect from other machines: two lines in HBA",

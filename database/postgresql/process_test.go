@@ -57,11 +57,12 @@ func TestAStartThatIsJoinedKeepsItsLimits(t *testing.T) {
 	}
 }
 
-// TestAFormerPrimaryFollowsWhileItsUnitStarts: the unit's last command then comes during a step.
+// A former primary may follow while its unit starts. The unit's last command then runs during a
+// step.
 func TestAFormerPrimaryFollowsWhileItsUnitStarts(t *testing.T) {
 	tier.Lab(t)
 	a := newNode(t, "a", "restore_command = 'false'")
-	a.open()
+	a.promote()
 	must(t, a.Demote(a.ctx(), true))
 	a.awaitBackground()
 	must(t, writeProgram(a.dir+"/systemctl", "#!/bin/sh\n[ $1 = start ] || exit 0\ntouch "+a.dir+"/asked\nexec sleep 1000\n"))
@@ -85,7 +86,7 @@ func TestAnotherServerAtTheSocketIsLeftAlone(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a")
-	a.open()
+	a.promote()
 	o := a.pg.o
 	o.Data = a.dir + "/other"
 	must(t, errors.Join(os.Mkdir(o.Data, 0o700), os.Chown(o.Data, a.pg.uid, -1)))

@@ -26,9 +26,9 @@ func (n *node) child(what string) local.Process {
 	return local.Process{}
 }
 
-// TestPairIsInForce: one process tells all others to wait, and until it has read the setting they
+// TestEnableSyncIsInForce: one process tells all others to wait, and until it has read the setting they
 // don't. A pair isn't proved before.
-func TestPairIsInForce(t *testing.T) {
+func TestEnableSyncIsInForce(t *testing.T) {
 	tier.Lab(t)
 	a, b := newServers(t)
 	checkpointer := a.child("checkpointer")
@@ -49,8 +49,8 @@ func TestPairIsInForce(t *testing.T) {
 	a.await("they do again", func() bool { return a.Check(a.ctx()).Waits })
 }
 
-// TestFailedOpen: a promotion goes on when nobody waits for it any more, so the server is killed.
-func TestFailedOpen(t *testing.T) {
+// TestFailedPromote: a promotion goes on when nobody waits for it any more, so the server is killed.
+func TestFailedPromote(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a")
@@ -61,11 +61,11 @@ func TestFailedOpen(t *testing.T) {
 	must(t, startup.Signal(syscall.SIGSTOP))
 	ctx, cancel := context.WithCancel(a.ctx())
 	defer cancel()
-	opened := make(chan error, 1)
-	go func() { opened <- a.Promote(ctx, false) }()
+	promoted := make(chan error, 1)
+	go func() { promoted <- a.Promote(ctx, false) }()
 	a.awaitFile(a.pg.data().Path("promote"))
 	time.AfterFunc(time.Second, cancel)
-	if err := <-opened; err == nil {
+	if err := <-promoted; err == nil {
 		t.Error("it opened without its startup process")
 	}
 	if a.pg.runs() {

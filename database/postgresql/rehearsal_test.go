@@ -81,7 +81,7 @@ func TestARehearsalFindsAMissingTablespaceAndALostPrivilege(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, "a")
 	must(t, os.WriteFile(n.dir+"/data/pg_hba.conf", []byte("local all,replication all trust\n"), 0o600))
-	n.open()
+	n.promote()
 	space := n.dir + "/run/space"
 	must(t, os.Mkdir(space, 0o700))
 	must(t, local.ChownLike(space, n.dir+"/data"))

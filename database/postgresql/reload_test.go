@@ -55,7 +55,7 @@ func TestAMistakeInAFileIsNamedFirst(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a")
-	a.open()
+	a.promote()
 	a.do("ALTER SYSTEM RESET wal_log_hints") // it waits for a restart, and no file names it
 	path := a.pg.data().Path("postgresql.conf")
 	good, err := os.ReadFile(path)
@@ -96,7 +96,7 @@ func TestAWrittenSettingIsOnlyReloaded(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a")
-	a.open()
+	a.promote()
 	a.change("ALTER SYSTEM SET synchronous_standby_names = " + standbys.Nobody)
 	a.do("ALTER SYSTEM SET synchronous_standby_names = ''")
 	before, err := os.Stat(a.pg.data().Path(datadir.SettingsFile))

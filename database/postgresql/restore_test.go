@@ -36,12 +36,12 @@ func TestRestore(t *testing.T) {
 		}
 	}
 	run(tool + "--no-online stanza-create")
-	b.open()
+	b.promote()
 	b.do("INSERT INTO public.orders VALUES (1, 'old')")
 	must(t, b.Demote(b.ctx(), false))
 	run("cp -r " + b.pg.o.Data + " " + store + "/run/forked")
 	must(t, b.Start(b.ctx(), database.Replica))
-	a.open()
+	a.promote()
 	p := drivertest.Pair{T: t, Ctx: b.ctx, Primary: a.Server, To: b.Server, At: a.peer}
 	p.Heartbeat()
 	run(tool + "--type=full backup")

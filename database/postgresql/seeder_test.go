@@ -48,8 +48,8 @@ func TestCopy(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	a, b := newNode(t, "a"), newNode(t, "b")
-	a.open()
-	b.open()
+	a.promote()
+	b.promote()
 	b.do("INSERT INTO public.orders VALUES (1000000, 'old')")
 	must(t, b.Demote(b.ctx(), false))
 	must(t, b.Start(b.ctx(), database.Replica))
@@ -102,7 +102,7 @@ func TestCopy(t *testing.T) {
 	}
 	must(t, b.Kill(b.ctx()))
 	must(t, errors.Join(os.RemoveAll(b.pg.o.Data), os.Rename(kept[0], b.pg.o.Data)))
-	b.open()
+	b.promote()
 	if b.get("SELECT who FROM public.orders WHERE id = 1000000") != "old" || b.seeder.isEmpty(b.ctx()) {
 		t.Error("the old row is gone")
 	}

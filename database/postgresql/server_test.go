@@ -43,7 +43,7 @@ type node struct {
 	upkeep *drivertest.Upkeep
 }
 
-// Check is a check as the keeper reports it. It starts the tasks that are due.
+// Check returns the server's state as the keeper reports it, and starts the tasks that are due.
 func (n *node) Check(ctx context.Context) dbstate.State { return n.upkeep.Check(ctx, n.Server) }
 
 // Stop ends the tasks first, as the keeper does.
@@ -217,7 +217,7 @@ func must(t *testing.T, err error) {
 }
 
 // open starts a server and opens it, as the keeper does.
-func (n *node) open() {
+func (n *node) promote() {
 	n.t.Helper()
 	must(n.t, n.Start(n.ctx(), database.Primary))
 	n.takeOver()
@@ -236,7 +236,7 @@ func newServers(t *testing.T, more ...string) (a, b *node) {
 	t.Helper()
 	t.Parallel()
 	a, b = newNode(t, "a", more...), newNode(t, "b", more...)
-	a.open()
+	a.promote()
 	must(t, b.Start(b.ctx(), database.Replica))
 	must(t, b.Follow(b.ctx(), a.peer, true))
 	return a, b

@@ -16,7 +16,7 @@ func TestAnIdleTransactionMayCommitOnceItHasWritten(t *testing.T) {
 	a := newNode(t, "a")
 	const access = "local all,replication all peer\nhost all app 127.0.0.1/32 trust\n"
 	must(t, os.WriteFile(a.pg.o.Data+"/pg_hba.conf", []byte(access), 0o600))
-	a.open()
+	a.promote()
 	c, err := pgconn.Connect(a.ctx(), fmt.Sprintf("host=127.0.0.1 port=%d user=app dbname=postgres", a.pg.o.Port))
 	must(t, err)
 	defer c.Close(a.ctx())

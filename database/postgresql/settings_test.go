@@ -29,7 +29,7 @@ func (n *node) setting(name string) database.Setting {
 	return database.Setting{}
 }
 
-func (n *node) restartClosed() {
+func (n *node) restartReadOnly() {
 	n.t.Helper()
 	must(n.t, n.process.Shutdown(n.ctx()))
 	must(n.t, n.Start(n.ctx(), database.Replica))
@@ -48,8 +48,8 @@ func TestThePrimarysSettingsAreTakenOver(t *testing.T) {
 		method = "radius radiusservers=127.0.0.1 radiussecrets=hush"
 	}
 	must(t, os.WriteFile(rules, append(text, "host shop app 10.0.0.0/24 "+method+"\n"...), 0o600))
-	a.open()
-	b.open()
+	a.promote()
+	b.promote()
 	names := []string{"max_connections", "TimeZone", "shared_preload_libraries", access.HBAName}
 	wanted := []database.Setting{{Name: "ssl", Value: "on"}, {Name: "lc_time", Value: "no_such"}}
 	for _, name := range names {
@@ -69,7 +69,7 @@ func TestThePrimarysSettingsAreTakenOver(t *testing.T) {
 	if got := b.setting("max_connections"); !got.Pending || got.Value != "100" || got.Next != "120" {
 		t.Errorf("before the restart: %+v", got)
 	}
-	b.restartClosed()
+	b.restartReadOnly()
 	for _, name := range names {
 		if here, there := b.setting(name), a.setting(name); here.Pending || here.Value != there.Value || !slices.Equal(here.Rules, there.Rules) {
 			t.Errorf("%s: %+v, want %+v", name, here, there)
@@ -84,7 +84,7 @@ func TestWhatWouldBreakTheServerIsNotTakenOver(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	n := newNode(t, "a")
-	n.open()
+	n.promote()
 	plan, err := n.PlanAdoption(n.ctx(), []database.Setting{{Name: "shared_preload_libraries", Value: "no_such"}, {Name: access.HBAName, File: "host all @staff all md5\n"}})
 	if err != nil || len(plan.Steps) != 0 || len(plan.Manual) != 2 {
 		t.Errorf("a missing library, and an included file: %+v, %v", plan, err)
@@ -105,7 +105,7 @@ func TestALimitIsLoweredByASwitchover(t *testing.T) {
 	for _, n := range []*node{a, b} {
 		n.do("ALTER SYSTEM SET max_connections = 50")
 	}
-	b.restartClosed()
+	b.restartReadOnly()
 	if got := b.setting("max_connections"); got.Value != "100" || got.Next != "50" {
 		t.Fatalf("the standby after its restart: %+v", got)
 	}
@@ -122,7 +122,7 @@ func TestALimitIsLoweredByASwitchover(t *testing.T) {
 	must(t, b.EnableSync(b.ctx(), a.peer))
 	b.do("INSERT INTO public.orders VALUES (2)")
 	a.await("it has both rows", func() bool { return a.get("SELECT count(*) FROM public.orders") == "2" })
-	a.restartClosed()
+	a.restartReadOnly()
 	if got := a.setting("max_connections"); got.Value != "50" || got.Pending {
 		t.Errorf("the former writer: %+v", got)
 	}
@@ -149,7 +149,7 @@ func TestWhatClientsWouldMissIsReported(t *testing.T) {
 	must(t, err)
 	must(t, writeProgram(n.pg.o.Control, strings.Replace(string(control), " -D ", " -c max_files_per_process=200 -D ", 1)))
 	must(t, n.pg.autoconf().Configure(autoconf.Set("hba_file", n.pg.o.Data+"//pg_hba.conf")))
-	n.open()
+	n.promote()
 	all, err := n.Settings(n.ctx())
 	must(t, err)
 	if i := slices.IndexFunc(all, func(s database.Setting) bool { return s.Pending }); i >= 0 {
@@ -178,7 +178,7 @@ func TestRulesKeepTheirLinkAndLetTheAccountIn(t *testing.T) {
 	const local = "local all,replication all peer\r\n"
 	link, file := n.pg.data().Path("pg_hba.conf"), n.dir+"/run/rules"
 	must(t, errors.Join(os.WriteFile(file, []byte(local), 0o644), os.Remove(link), os.Symlink(file, link)))
-	n.open()
+	n.promote()
 	c, err := n.conns.session(n.ctx())
 	must(t, err)
 	defer c.Close()
@@ -209,7 +209,7 @@ func TestAValueThatStopsTheServerIsTakenBack(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	n := newNode(t, "a")
-	n.open()
+	n.promote()
 	must(t, os.WriteFile(n.dir+"/broken.so", nil, 0o644))
 	plan, err := n.PlanAdoption(n.ctx(), []database.Setting{{Name: "shared_preload_libraries", Value: n.dir + "/broken"}})
 	must(t, err)
@@ -234,10 +234,10 @@ func TestEverySettingThatFitsIsCopied(t *testing.T) {
 		"auto_explain.log_min_duration = 60000", "tcp_keepalives_idle = 61", "archive_command = hush", "app.file = '/no/such'", "cluster_name = a",
 		"default_transaction_isolation = 'repeatable read'", "log_statement = all")
 	b := newNode(t, "b", "random_page_cost = 2", "log_statement = all")
-	a.open()
-	b.open()
+	a.promote()
+	b.promote()
 	a.do("ALTER SYSTEM SET shared_buffers = '7TB'", "ALTER DATABASE postgres SET work_mem = '1MB'")
-	tuning.Adopt(t, b, a, b.restartClosed, "app.file archive_command shared_buffers")
+	tuning.Adopt(t, b, a, b.restartReadOnly, "app.file archive_command shared_buffers")
 	for name, want := range map[string]string{"work_mem": "32MB", "statement_timeout": "5min", "idle_session_timeout": "1h", "search_path": "$user,sales,Odd One",
 		"app.secret": `hush 'a' \b`, "pg_stat_statements.max": "200", "auto_explain.log_min_duration": "1min", "tcp_keepalives_idle": "61", "random_page_cost": "4"} {
 		if got := b.setting(name).Value; got != want {
@@ -253,7 +253,7 @@ func TestTheSettingsNameTheMajorVersion(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	n := newNode(t, "a")
-	n.open()
+	n.promote()
 	all, err := n.Settings(n.ctx())
 	must(t, err)
 	want, err := os.ReadFile(n.pg.data().Path("PG_VERSION"))

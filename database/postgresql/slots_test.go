@@ -74,7 +74,7 @@ func TestNoSlotWithoutALimit(t *testing.T) {
 	t.Parallel()
 	a, b := newNode(t, "a"), newNode(t, "b")
 	must(t, a.pg.autoconf().Configure(autoconf.Set("max_slot_wal_keep_size", "-1")))
-	a.open()
+	a.promote()
 	must(t, b.Start(b.ctx(), database.Replica))
 	must(t, b.Follow(b.ctx(), a.peer, true))
 	if got := a.slots(); got != "" {

@@ -15,7 +15,7 @@ import (
 // newPublisher is a server outside the pair that publishes its orders.
 func newPublisher(t *testing.T) *node {
 	p := newNode(t, "publisher", "wal_level = logical")
-	p.open()
+	p.promote()
 	p.do("CREATE PUBLICATION feed FOR TABLE public.orders")
 	return p
 }

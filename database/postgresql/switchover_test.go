@@ -64,8 +64,9 @@ func (n *node) stalledReader(program string, args ...string) {
 	must(n.t, cmd.Process.Signal(syscall.SIGSTOP))
 }
 
-// TestAStopWaitsForNoOutsider: its data are clean all the same, and the standby has their last record.
-func TestAStopWaitsForNoOutsider(t *testing.T) {
+// A shutdown waits for no reader of the log but the standby. The data are still clean, and the
+// standby has their last record.
+func TestAStopWaitsForNoForeignReplica(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t, "wal_level = logical", "archive_mode = on", "archive_command = 'trap \"\" QUIT; sleep 60'")
 	a.do("SELECT pg_create_logical_replication_slot('feed', 'test_decoding')")
@@ -214,7 +215,7 @@ func TestATakeOverEndsWhatBlocksIt(t *testing.T) {
 	}
 }
 
-// TestADelayIsKept through a restart, a follow, and an opening.
+// TestADelayIsKept through a restart, a Follow, and a promotion.
 func TestADelayIsKept(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t)
@@ -253,7 +254,7 @@ func TestACopyNeedsNoRestoreCommand(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	a, b := newNode(t, "a"), newNode(t, "b", "restore_command = 'sleep 120'")
-	a.open()
+	a.promote()
 	a.do("INSERT INTO public.orders VALUES (1, 'a')")
 	must(t, a.copyTo(b, 0))
 	must(t, b.Follow(b.within(), a.peer, true))
@@ -268,7 +269,7 @@ func TestASetupsRestartNeedsNoRestoreCommand(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a")
-	a.open()
+	a.promote()
 	a.do("ALTER SYSTEM SET restore_command = 'sleep 120'")
 	for _, standby := range []bool{false, true} {
 		must(t, a.process.Shutdown(a.ctx()))

@@ -33,7 +33,7 @@ func newMembers(t *testing.T, prepare func(primary *node)) (a, b *node) {
 	t.Parallel()
 	a, b = newNode(t, "a"), newNode(t, "b")
 	prepare(a)
-	a.open()
+	a.promote()
 	b.join(a, a.peer.Address)
 	must(t, b.Start(b.ctx(), database.Replica))
 	return a, b
@@ -216,7 +216,7 @@ func TestTurningTLSOnChangesNobodysAccess(t *testing.T) {
 	n.prependRules("hostssl all shadowed all scram-sha-256\nhost all shadowed all trust\n" +
 		"  hostnossl all plain all trust\nhostnossl all banned all reject\nhost all banned all trust\n" +
 		"hostssl all \\\n closed all trust\n")
-	n.open()
+	n.promote()
 	n.do("CREATE USER shadowed", "CREATE USER plain", "CREATE USER banned", "CREATE USER closed")
 	admitted := func(mode string) []string {
 		return slices.DeleteFunc([]string{"shadowed", "plain", "banned", "closed"}, func(user string) bool {
@@ -253,7 +253,7 @@ func TestTurningTLSOnLeavesTheOperatorsFilesAlone(t *testing.T) {
 			n.issue("server", "", "-newkey", row.algorithm)
 			must(t, os.Chmod(n.pg.data().Path("server.key"), row.keyMode))
 			before := n.file("server.crt") + n.file("server.key")
-			n.open()
+			n.promote()
 			must(t, n.Fix(n.ctx()))
 			f, err := n.Logins(n.ctx())
 			must(t, err)
@@ -273,10 +273,10 @@ func TestTLSSettingsThatDontLoadAreUndone(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, "a", "ssl_ca_file = 'missing.crt'")
 	withoutTLS(n)
-	n.open()
+	n.promote()
 	n.fixUntil("the server warns", func() bool { return strings.Contains(n.tlsWarning(), "can't turn it on") })
 	must(t, n.Shutdown(n.ctx()))
-	n.open()
+	n.promote()
 }
 
 func TestAnExplicitModeLeavesSSLOff(t *testing.T) {

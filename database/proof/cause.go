@@ -30,8 +30,8 @@ type cause = problem.Found
 // routineCause is the cause for a problem that an ordinary start, restart or move has, too.
 func routineCause(p problem.Problem) cause { return cause{Problem: p, Excuse: problem.Routine} }
 
-// PairingTime covers a replica's start, its first contact with the primary, and becoming the standby.
-var PairingTime = problem.NoStandby.Row().Grace.Routine
+// AddStandbyTime covers a replica's start, its first contact with the primary, and becoming the standby.
+var AddStandbyTime = problem.NoStandby.Row().Grace.Routine
 
 func (c Case) group() arbiter.Group { return c.Record.Groups[c.Group] }
 

@@ -23,7 +23,7 @@ type Facts struct {
 	Breaks   string `json:"breaks,omitempty"` // the first problem that breaks the promise
 	Gap      bool   `json:"gap,omitempty"`    // writes are left out of its log, or of its data
 	Unsure   string `json:"unsure,omitempty"` // what could not be read, or isn't confirmed yet
-	Lacks    string `json:"lacks,omitempty"`  // why it was not opened: its data are not the ones that count
+	Lacks    string `json:"lacks,omitempty"`  // why it was not promoted: its data are not the ones that count
 
 	KnowsNominees bool `json:"knows_nominees,omitempty"` // always true; release 0.5.0 reads it
 

@@ -34,7 +34,7 @@ type Side struct {
 	Facts
 	Reports bool // its daemon reports facts at all
 	Fresh   bool // that daemon was heard within [Fresh]
-	// RunID is the server's now; "" while it is down.
+	// RunID is the server's present run ID, or "" while it is down.
 	RunID string
 	// Trusted says that the ledger trusts its copy of the data.
 	Trusted bool
@@ -42,7 +42,7 @@ type Side struct {
 	lastError string // how the last step on its server failed
 }
 
-// Pair is a writer, and the replica that is its partner or could be.
+// Pair is a primary, and the replica that is its standby or could be.
 type Pair struct {
 	Primary, Standby Side
 	// Serial and RunID are those of the ledger's record.
@@ -64,12 +64,12 @@ const (
 	Unproved Level = iota
 	// Silent is Unproved, and counts towards alone_after.
 	Silent
-	// Broken ends the partnership at once.
+	// Broken means that the standby is dropped at once.
 	Broken
-	// Complete means that the partner has every acknowledged write. A planned move may go there,
+	// Complete means that the standby has every acknowledged write. A planned move may go there,
 	// but no failover could.
 	Complete
-	// Proved means that the partner may take over.
+	// Proved means that the standby may take over.
 	Proved
 )
 
@@ -120,8 +120,9 @@ func Judge(p Pair) Verdict {
 	return Verdict{Level: Proved}
 }
 
-// WhyNotStandby says why a replica can't become the standby, or "". One that is behind may: from then
-// on no write is on the primary alone. So may one whose release reports nothing, during an upgrade.
+// WhyNotStandby says why a replica can't become the standby, or returns "". A replica that is
+// behind may become it, because from then on no write is only on the primary. So may a replica that
+// doesn't report its state.
 func WhyNotStandby(p Pair) string { return p.whyNotStandby().Why }
 
 // whyNotStandby is [WhyNotStandby] with the reason's code and node.

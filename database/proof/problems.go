@@ -143,7 +143,8 @@ func (c Case) needsRebuild(s Side) problem.Problem {
 	return p
 }
 
-// HasErrant is the problem of a replica that can't follow the primary.
+// HasErrant returns the problem of a replica with errant transactions, which can't follow the
+// primary.
 func (c Case) HasErrant(node string) problem.Problem {
 	return problem.Problem{
 		Code: problem.ErrantTransactions, Node: node, What: node + " has errant transactions, so it can't replicate from the primary",

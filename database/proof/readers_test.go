@@ -15,7 +15,7 @@ func TestLagsForReaders(t *testing.T) {
 		primary          Facts
 		standby          string
 		noLimit, silent  bool
-		runID, copies    string // that the ledger has instead
+		runID, copies    string // the ledger's values, if they differ from the server's
 		leaves, staysOff bool   // the readers, when they are on the partner, and when they are on the writer
 	}{
 		"caught up":                {primary: writes, standby: at(99)},

@@ -58,7 +58,8 @@ func TestWhyAReplicaDoesNotReplicate(t *testing.T) {
 			w.Note(now, s.withThird(f))
 			w.Note(now+Every/2, s.withThird(f)) // the same report again
 			got := w.Replica("db3")
-			if now < row.want.Row().Grace.Routine && !got.IsZero() || now > PairingTime && (got.Code != row.want || row.want != "" && got.Advice() == "") {
+			if now < row.want.Row().Grace.Routine && !got.IsZero() ||
+				now > AddStandbyTime && (got.Code != row.want || row.want != "" && got.Advice() == "") {
 				t.Fatalf("%s, after %v: %+v; want %q", name, now, got, row.want)
 			}
 		}
@@ -91,7 +92,8 @@ func TestAReplicaIsExcusedOnlyForAWhile(t *testing.T) {
 			s.Primary.Applied++
 			change(&f, s.Primary.Applied)
 			w.Note(now, s.withThird(f))
-			if got := w.Replica("db3"); now < 10*time.Minute && !got.IsZero() || now > 10*time.Minute+PairingTime && got.Code != want {
+			if got := w.Replica("db3"); now < 10*time.Minute && !got.IsZero() ||
+				now > 10*time.Minute+AddStandbyTime && got.Code != want {
 				t.Fatalf("after %v: %+v; want %q", now, got, want)
 			}
 		}
@@ -106,7 +108,8 @@ func TestAStallOutlastsOnlyAShortSilence(t *testing.T) {
 	for now := time.Duration(0); now < 3*time.Minute; now += Every {
 		c.Alive = func(node string) bool { return node != "db3" || now < time.Minute && now%(10*Every) < 7*Every }
 		w.Note(now, c)
-		if got := w.Replica("db3"); now > PairingTime && now < time.Minute && got.Code != problem.NotReceiving || now > 2*time.Minute && !got.IsZero() {
+		if got := w.Replica("db3"); now > AddStandbyTime && now < time.Minute && got.Code != problem.NotReceiving ||
+			now > 2*time.Minute && !got.IsZero() {
 			t.Fatalf("after %v: %+v", now, got)
 		}
 	}
@@ -142,7 +145,7 @@ func TestAStoppedStandbyMayStartSlowly(t *testing.T) {
 		if _, why := w.Successor(now, s.seen()); row.away && why.Code != problem.DatabaseSettling || !row.stopped && why.Code != problem.ServerDown {
 			t.Errorf("%s: the cause is %+v", name, why)
 		}
-		if w.LongUnproved(now+PairingTime-1) == row.stopped {
+		if w.LongUnproved(now+AddStandbyTime-1) == row.stopped {
 			t.Errorf("%s: the time for the pairing begins anew only after a planned stop", name)
 		}
 	}

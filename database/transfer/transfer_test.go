@@ -12,7 +12,8 @@ import (
 	"github.com/solevip/solevip/internal/cert"
 )
 
-// pair are two nodes of a cluster, and one of another. The first gives what send writes.
+// pair sets up two nodes of one cluster, and an outsider from another. The first node serves what
+// send writes.
 func pair(t *testing.T, send func(to io.Writer) error) (asks, outsider *Service) {
 	t.Helper()
 	load := func(dir, node string) *cert.TLS {

@@ -34,7 +34,7 @@ func (c *cluster) move(f lab.Fault) (m move) {
 	return m
 }
 
-// fix brings the former holder back.
+// fix ends the move's fault, and so brings the former holder back.
 func (c *cluster) fix(m move) {
 	c.b.Helper()
 	c.must(m.Fault.Fix(c.b.Context(), c.Lab, m.Holder))

@@ -102,7 +102,8 @@ func (b *bed) isAdmitted(login func(context.Context) error) bool {
 // ownStores are the files in which solevip, or a replica for itself, keeps the password.
 var ownStores = regexp.MustCompile(`^(\.solevip-.*|master\.info|mysql\.ibd|undo_\d+|#ib_.*)$`)
 
-// passwordIsPrivate looks for it in every other file, and tries it from everywhere.
+// passwordIsPrivate searches all other files for the password, and tries to log in with it from
+// everywhere.
 func (b *bed) passwordIsPrivate(primary, standby string) {
 	b.t.Helper()
 	password := b.password(primary)
@@ -138,12 +139,12 @@ func (b *bed) passwordIsPrivate(primary, standby string) {
 	}
 }
 
-// reconnects has the standby's replica log in again, by a restart of its server.
+// reconnects restarts the standby's server, so that it must log in to the primary again.
 func (b *bed) reconnects(primary, standby string) {
 	b.t.Helper()
 	b.stopServer(standby)
 	b.must(b.up(standby))
-	b.keepsPairing(primary)
+	b.awaitStandbyAgain(primary)
 }
 
 // membersOnly also takes the standby's file away, and has it connect from another address.
@@ -176,7 +177,7 @@ func passwordIsReplaced(b *bed, primary, standby string) {
 			return !strings.Contains(out, "database-replication-account")
 		})
 	}
-	b.keepsPairing(primary)
+	b.awaitStandbyAgain(primary)
 	b.sameEpoch(primary, epoch)
 	b.reconnects(primary, standby)
 	b.failsOver(primary, standby)

@@ -39,8 +39,8 @@ func (a adopting) pair(b *bed) error {
 	return b.command(replica, slices.Concat([]string{"db", "init", group, "--yes"}, a.flags)...)
 }
 
-// drift removes rows from a replica, and no log shows it. A standby takes no statement, so its file
-// is damaged.
+// drift removes rows from a replica without a trace in the log. A PostgreSQL standby accepts no
+// such statement, so its file is damaged instead.
 func (b *bed) drift(primary, replica string) {
 	b.t.Helper()
 	if _, is := b.engine.(postgreSQL); !is {

@@ -92,7 +92,7 @@ func asyncLosesPackets(b *bed, primary, standby string) {
 func asyncIsRefused(b *bed, primary string) {
 	b.tells(primary, "no (async by configuration)")
 	if !b.member(third).Async || b.member(primary).Async {
-		b.t.Errorf("the JSON has: %v", b.memberState("arb"))
+		b.t.Errorf("the JSON has: %v", b.databaseStatus("arb"))
 	}
 	for _, force := range []string{"--force", "--force=false"} {
 		b.refusesAlike(primary, "(?s)asynchronous by configuration.*accept-loss", "switchover", group, "--to", third, force)
@@ -115,7 +115,8 @@ func asyncIsCutOff(b *bed, primary, standby string) {
 		b.t.Errorf("the readers' epoch is %d, before: %d", after, readers)
 	}
 	b.prints(primary, []string{"switchover", group}, standby)
-	b.await(primary+" is the standby", func() bool { return b.member(primary).Complete && b.memberState(standby).Standby == primary })
+	b.await(primary+" is the standby",
+		func() bool { return b.member(primary).Complete && b.databaseStatus(standby).Standby == primary })
 	b.prints(primary, []string{"switchover", group}, primary)
 	b.whole()
 	b.catchesUp(primary, third)
@@ -148,13 +149,13 @@ func asyncIsPromoted(b *bed, primary, standby string) {
 	b.must(b.PowerOn(primary))
 	b.rebuild(primary)
 	b.switchover(standby)
-	b.await(primary+" is the standby", func() bool { return b.memberState(standby).Standby == primary })
+	b.await(primary+" is the standby", func() bool { return b.databaseStatus(standby).Standby == primary })
 	b.catchesUp(standby, third)
 }
 
 func standbyIsListed(b *bed, primary, standby string) {
 	b.reconfigure("async: [db3]", "async: ["+standby+"]")
-	b.await(third+" is the standby", func() bool { return b.memberState(primary).Standby == third })
+	b.await(third+" is the standby", func() bool { return b.databaseStatus(primary).Standby == third })
 	b.readersAreOn(third)
 	b.reconfigure("async: ["+standby+"]", "async: ["+primary+"]")
 	b.stays(primary, "although it is listed")

@@ -370,7 +370,7 @@ func (b *bed) up(nodes ...string) error {
 	return nil
 }
 
-// primaryNode is the server that takes writes, and waits until there is one.
+// primaryNode waits until a server accepts writes, and returns its node.
 func (b *bed) primaryNode() (node string) {
 	b.t.Helper()
 	b.await("a server takes writes", func() bool {

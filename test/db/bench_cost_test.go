@@ -29,7 +29,7 @@ func (c *column) commits(b *bed) {
 	c.note("commits a second: ratio, middle half of the rounds", fmt.Sprintf("%.2f to %.2f", figures.Percentile(ratios, 25), figures.Percentile(ratios, 75)))
 }
 
-// mustWaitForStandby checks that the commits that were counted are synchronous. It leaves the standby off.
+// mustWaitForStandby checks that the measured commits were synchronous. It leaves the standby off.
 func (b *bed) mustWaitForStandby() {
 	db := b.throughAddress()
 	defer db.Close()

@@ -58,7 +58,7 @@ type fault struct {
 	// spread is the time over which the rounds' beginnings are spread. Otherwise each fault would come
 	// just after the beat that ended the wait for the pair.
 	spread time.Duration
-	// explain adds what solevip knows, when the clients write again.
+	// explain adds solevip's own account of the outage, once the clients write again.
 	explain func(b *bed, standby string, gap lab.Outage, s sample)
 	planned bool
 	// total adds up all pauses of a round, where other faults count the longest.
@@ -174,7 +174,7 @@ func gaps(acks []ack, from, to time.Time) (all lab.Outage, slowest time.Duration
 	return outage(acks, from, to), slowest
 }
 
-// allWrite waits until each client has made some more writes, and returns who took the last.
+// allWrite waits until each client has made more writes, and returns the node that took the last.
 func (b *bed) allWrite() (primary string) {
 	from := now()
 	b.await("each client writes", func() bool {

@@ -229,7 +229,7 @@ func (c *column) replacements(b *bed) {
 			inflict: func(b *bed, primary, _ string) {
 				inflict(standby)
 				time.Sleep(2 * time.Second)
-				b.await(spare+" may take over", func() bool { return mayTakeOver(b.memberState(primary), spare) })
+				b.await(spare+" may take over", func() bool { return mayTakeOver(b.databaseStatus(primary), spare) })
 			},
 			after: func(*bed, string) { undo(standby) },
 		}, 3)[noWrite])

@@ -8,8 +8,8 @@ import (
 	"github.com/solevip/solevip/database/proof"
 )
 
-// breakLog makes the next rotation of the binary log fail, and returns how to mend that. The server
-// then goes on without a log until it is restarted.
+// breakLog makes the next rotation of the binary log fail, and returns a function that removes the
+// cause. The server goes on without a log until it is restarted.
 func (b *bed) breakLog(primary string) (fix func()) {
 	b.t.Helper()
 	if b.production != nil {
@@ -36,7 +36,8 @@ func logIsSwitchedOff(b *bed, primary, standby string) {
 	b.needsCopy(primary, standby, "although the log has a gap")
 }
 
-// needsCopy checks that a replica is no standby before it got a new copy, and a complete one after.
+// needsCopy checks that a replica doesn't become the standby before it gets a new copy, and is a
+// complete standby afterwards.
 func (b *bed) needsCopy(primary, standby, when string) {
 	b.t.Helper()
 	b.heartbeats(primary, b.often(0, 5)) // time to pair
@@ -57,7 +58,8 @@ func filterOnStandby(b *bed, primary, standby string) {
 	b.needsCopy(primary, standby, "although its filter left rows out")
 }
 
-// filterWhileNeverAlone ends the partnership, and not the wait.
+// filterWhileNeverAlone checks that a replication filter drops the standby, while commits keep
+// waiting.
 func filterWhileNeverAlone(b *bed, primary, standby string) {
 	b.insist(standby, b.engine.say(filterOn))
 	b.withoutStandby(primary, "with a filter")
@@ -88,8 +90,8 @@ func (b *bed) editFile(from, to string) {
 	b.must(os.WriteFile(b.ConfigFile(), []byte(strings.Replace(string(text), from, to, 1)), 0o600))
 }
 
-// syncIsSwitchedOff does that on each server in turn. Either solevip mends it, or the standby may not
-// take over while it lasts. No write is missed, so no new copy is needed.
+// syncIsSwitchedOff switches syncing off on each server in turn. Either solevip fixes the setting,
+// or the standby may not take over while it lasts. No write is missed, so no new copy is needed.
 func syncIsSwitchedOff(b *bed, primary, standby string) {
 	for _, node := range []string{primary, standby} {
 		b.say(node, syncOff)
@@ -103,13 +105,13 @@ func syncIsSwitchedOff(b *bed, primary, standby string) {
 	}
 }
 
-// applierIsStopped is mended without a person.
+// applierIsStopped checks that solevip restarts a stopped applier without an operator.
 func applierIsStopped(b *bed, primary, standby string) {
 	epoch := b.epoch(primary)
 	b.say(standby, holdApplier)
 	b.more(100)
 	b.hasAll(standby)
-	b.keepsPairing(primary)
+	b.awaitStandbyAgain(primary)
 	b.sameEpoch(primary, epoch)
 }
 

@@ -53,7 +53,7 @@ func (b *bed) startServers() error {
 	if err := b.up(b.servers...); err != nil {
 		return err
 	}
-	_, err := b.do(members[0], append(b.engine.say(accounts), b.engine.say(openByHand)...)...)
+	_, err := b.do(members[0], append(b.engine.say(accounts), b.engine.say(promoteByHand)...)...)
 	return err
 }
 
@@ -149,7 +149,7 @@ func (b *bed) standbyMayTakeOver() (last *api.Database, err error) {
 		return true
 	})
 	if err != nil {
-		err = fmt.Errorf("%w; last: %v", err, (*memberState)(last))
+		err = fmt.Errorf("%w; last: %v", err, (*databaseStatus)(last))
 	}
 	return last, err
 }

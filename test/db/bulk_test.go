@@ -122,7 +122,7 @@ func (w bulkWork) readersGoOn() {
 	done, proved := w.commit("10mbit"), 0
 	for ; len(done) == 0; time.Sleep(time.Second) {
 		w.must(w.read(10 * time.Second))
-		d := w.memberState(w.primary)
+		d := w.databaseStatus(w.primary)
 		out, _ := w.ask("arb", "db", "status")
 		if d.Standby != w.standby || strings.Contains(out, "is down") {
 			w.t.Fatalf("during the transfer: %v\n%s", d, out)
@@ -236,7 +236,7 @@ func (w bulkWork) cancelAndFailOver() {
 		}
 	}
 	w.must(w.Cut(w.FromPeers(w.primary)...))
-	w.await("the standby takes over", func() bool { return w.memberState("arb").Primary == w.standby })
+	w.await("the standby takes over", func() bool { return w.databaseStatus("arb").Primary == w.standby })
 	if len(done) > 0 && <-done == nil {
 		w.t.Error("the cancelled commit was acknowledged")
 	}

@@ -119,7 +119,7 @@ func (b *cancelBed) staysOpen(what string, answer <-chan error, resume func()) {
 		b.t.Logf("%s: answered %v after the standby resumed (error: %v)", what, time.Since(began), err)
 	}
 	b.await("the hold has ended", func() bool {
-		s := b.memberState(b.primary).Server
+		s := b.databaseStatus(b.primary).Server
 		return s != nil && !s.AnswersHeld && s.Waiting == 0
 	})
 }

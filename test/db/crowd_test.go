@@ -134,7 +134,8 @@ func (b *bed) beginLogin(node string) (conn net.Conn) {
 	return conn
 }
 
-// slowLoginsMoveNothing delays every session but an administrator's, so the members', too.
+// slowLoginsMoveNothing delays every login except an administrator's, including those of the
+// members.
 func slowLoginsMoveNothing(b *bed, primary, standby string) {
 	epoch := b.epoch(primary)
 	for _, node := range b.servers {

@@ -69,7 +69,7 @@ func (b *bed) play(s scenario) verdict {
 	if *all {
 		next := lab.Other(primary)
 		if b.Third {
-			next = b.memberState(primary).Standby
+			next = b.databaseStatus(primary).Standby
 		}
 		b.must(b.PowerOff(primary))
 		if b.never {

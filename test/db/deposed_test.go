@@ -27,7 +27,7 @@ func standbyDaemonRestarts(b *bed, primary, standby string) {
 	b.must(b.SignalDaemon(standby, syscall.SIGKILL))
 	b.await("the daemon has ended", func() bool { return !b.Runs(standby) })
 	b.must(b.Respawn(standby))
-	b.await("it reports its server", func() bool { s := b.memberState(standby).Server; return s != nil && s.Up })
+	b.await("it reports its server", func() bool { s := b.databaseStatus(standby).Server; return s != nil && s.Up })
 	b.heartbeats(primary, 3)
 	if !b.lives(reader) {
 		b.t.Error("the restart has disconnected a reader of the standby")

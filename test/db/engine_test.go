@@ -59,7 +59,7 @@ type phrase int
 
 const (
 	accounts          phrase = iota // users for the clients, and what they write to
-	openByHand                      // clients may write, before anybody manages the server
+	promoteByHand                   // clients may write, before anybody manages the server
 	answer                          // a replica acknowledges what it receives
 	waitAndOpen                     // commits wait for that, and clients may write
 	whoAreYou                       // the name of the server's node

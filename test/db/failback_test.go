@@ -44,7 +44,7 @@ func TestFailback(t *testing.T) {
 	// Meanwhile the third member has become the standby, so db1 must replace it first.
 	playOn(t, onAll, onAll, withPreempt{}, scenario{name: "from a third member's place", o: options{third: true}, befall: func(b *bed, primary, _ string) {
 		defer b.easeOff(0)()
-		returnsAfterCrash(b, primary, b.memberState(primary).Standby)
+		returnsAfterCrash(b, primary, b.databaseStatus(primary).Standby)
 	}})
 }
 

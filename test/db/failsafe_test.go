@@ -114,7 +114,7 @@ func (b *bed) undisturbed(primary, standby string, fault func(), mayReconnect ..
 	acks := steady.acked()
 	b.t.Logf("%d writes on one connection, at most %v apart", len(acks), outage(acks, acks[0].got, now()).Length())
 	b.sameEpoch(primary, epoch)
-	if d := b.memberState(primary); d.Standby != standby {
+	if d := b.databaseStatus(primary); d.Standby != standby {
 		b.t.Errorf("%s is no longer the partner: %+v", standby, d)
 	}
 	events, err := b.Timeline(b.judge.Report(from, now()))
@@ -128,7 +128,7 @@ func (b *bed) undisturbed(primary, standby string, fault func(), mayReconnect ..
 	}
 }
 
-// ledgerIsAway drops its packets, so that old beats may arrive when it is back.
+// ledgerIsAway drops the ledger's packets, so that old renewals may arrive when it is back.
 func ledgerIsAway(b *bed, primary, standby string) {
 	defer b.easeOff(0)() // on a busy machine a real lag would move the readers
 	readers := b.readersAreOn(standby)
@@ -222,7 +222,8 @@ func standbyStopsMeanwhile(b *bed, primary, standby string) {
 	b.sameEpoch(primary, epoch)
 }
 
-// onlyThePrimaryIsCutOff moves nothing until its server fails.
+// onlyThePrimaryIsCutOff cuts the primary off from the ledger. Nothing moves until its server
+// fails.
 func onlyThePrimaryIsCutOff(b *bed, primary, standby string) {
 	defer b.easeOff(0)()
 	b.undisturbed(primary, standby, func() {

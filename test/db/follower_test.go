@@ -57,7 +57,7 @@ func (b *bed) awaitsFollower(primary, follower string, move func()) {
 	}
 	admit()
 	b.takenBy(primary)
-	b.await(follower+" is the standby", func() bool { return b.memberState(primary).Standby == follower })
+	b.await(follower+" is the standby", func() bool { return b.databaseStatus(primary).Standby == follower })
 	if logged("commits become asynchronous") {
 		b.t.Errorf("commits on %s became asynchronous", primary)
 	}
@@ -90,7 +90,7 @@ func awaitsInVain(b *bed, primary, standby string) {
 	defer b.refuseLogins(primary)()
 	b.switchover(standby)
 	b.takenBy(standby)
-	if d := b.memberState(standby); d.Standby != "" {
+	if d := b.databaseStatus(standby); d.Standby != "" {
 		b.t.Errorf("%s is the standby, and can't connect", d.Standby)
 	}
 }

@@ -91,7 +91,7 @@ func (b *bed) refusedUnnoticed(node, why string, args ...string) {
 	b.sameEpoch(node, before)
 }
 
-// block has a session on the standby hold its applier up.
+// block starts a session on the standby that blocks its applier.
 func (b *bed) block(primary, standby string) (conn *sql.Conn, end func()) {
 	b.t.Helper()
 	said := b.engine.say(blockApplier)
@@ -176,7 +176,8 @@ func (b *bed) transaction() (commit func() (string, error), err error) {
 	}, nil
 }
 
-// commitsDuring checks that a transaction that is idle when a move begins is committed, and moves along.
+// commitsDuring checks that a transaction that is idle when a move begins is committed, and reaches
+// the new primary.
 func (b *bed) commitsDuring(standby string, move func()) {
 	b.t.Helper()
 	commit, err := b.transaction()
@@ -242,9 +243,9 @@ func endlessTransactionIsRefused(b *bed, primary, standby string) {
 	b.stays(primary, "after the refusal")
 }
 
-// closing starts a switchover, and returns when the primary keeps clients out for a transaction that
-// began after the request.
-func (b *bed) closing(standby string) (commit func() (string, error), refusal <-chan string) {
+// beginDemotion starts a switchover. It returns when the primary keeps new clients out, and waits
+// for a transaction that began after the request.
+func (b *bed) beginDemotion(standby string) (commit func() (string, error), refusal <-chan string) {
 	b.t.Helper()
 	first, err := b.transaction()
 	b.must(err)
@@ -266,8 +267,9 @@ func (b *bed) closing(standby string) (commit func() (string, error), refusal <-
 	return commit, said
 }
 
-// reopens checks that a close is taken back for a reason.
-func (b *bed) reopens(primary string, refusal <-chan string, why string) {
+// expectUndoneDemotion checks that the switchover is refused for the given reason, and that its
+// demotion is undone.
+func (b *bed) expectUndoneDemotion(primary string, refusal <-chan string, why string) {
 	b.t.Helper()
 	if said := <-refusal; !strings.Contains(said, why) {
 		b.t.Errorf("the switchover doesn't say %q: %s", why, said)
@@ -281,19 +283,19 @@ func (b *bed) reopens(primary string, refusal <-chan string, why string) {
 }
 
 func lateTransactionIsRefused(b *bed, primary, standby string) {
-	commit, refusal := b.closing(standby)
-	b.reopens(primary, refusal, " of app@")
+	commit, refusal := b.beginDemotion(standby)
+	b.expectUndoneDemotion(primary, refusal, " of app@")
 	_, err := commit()
 	b.must(err)
 }
 
 func standbyIsBlockedLate(b *bed, primary, standby string) {
-	commit, refusal := b.closing(standby)
+	commit, refusal := b.beginDemotion(standby)
 	lock, end := b.block(primary, standby)
 	defer end()
 	_, err := commit()
 	b.must(err)
-	b.reopens(primary, refusal, standby+" has not replayed the last writes")
+	b.expectUndoneDemotion(primary, refusal, standby+" has not replayed the last writes")
 	if !b.lives(lock) {
 		b.t.Error("the session on the partner was ended for a switchover")
 	}
@@ -302,7 +304,7 @@ func standbyIsBlockedLate(b *bed, primary, standby string) {
 // lastCommitSurvivesStall checks that a reply that was held back for the standby reaches its client
 // before the switchover resets the connections.
 func lastCommitSurvivesStall(b *bed, primary, standby string) {
-	commit, finished := b.closing(standby)
+	commit, finished := b.beginDemotion(standby)
 	logged := b.logged(primary)
 	b.signalServer(standby, syscall.SIGSTOP)
 	committed := make(chan error, 1)
@@ -328,7 +330,8 @@ func failsOverDespite(statements ...string) befall {
 	}
 }
 
-// failsOverDespiteLateLock has a lock block no applier, and so only the new primary's clients.
+// failsOverDespiteLateLock takes a lock after all is applied, so it blocks only the new primary's
+// clients.
 func failsOverDespiteLateLock(b *bed, primary, standby string) {
 	b.must(b.PowerOff(primary))
 	time.Sleep(time.Second) // all is applied, and the lease still runs
@@ -337,7 +340,8 @@ func failsOverDespiteLateLock(b *bed, primary, standby string) {
 	b.takeOverEnds(lock, standby)
 }
 
-// failsOverDespiteReader has a reader hold up the change of a table. An idle client is spared.
+// failsOverDespiteReader has a reader on the standby block a schema change. An idle client stays
+// connected.
 func failsOverDespiteReader(b *bed, primary, standby string) {
 	reader, end := b.sit(b.local(standby), "BEGIN", "SELECT COUNT(*) FROM shop.odd")
 	defer end()

@@ -75,8 +75,8 @@ func closedBetween(all []sight, earlier, later sight) bool {
 	})
 }
 
-// bothOpen is how long two servers took writes, by what shows more of it.
-func bothOpen(all []sight) time.Duration {
+// bothWritable is how long two servers took writes, by what shows more of it.
+func bothWritable(all []sight) time.Duration {
 	return max(lab.TwoAtOnce(open(all, byWrites)), lab.TwoAtOnce(open(all, byAsking)))
 }
 
@@ -172,14 +172,14 @@ func TestJudgeOnTwoWritableServers(t *testing.T) {
 		return sight{server: server, open: true, from: at(from), to: at(to)}
 	}
 	no := func(server string, from, to int) sight { return sight{server: server, from: at(from), to: at(to)} }
-	saysClosed := func(server string, from int) sight {
+	saysReadOnly := func(server string, from int) sight {
 		return sight{server: server, source: byAsking, from: at(from), to: at(from + 1)}
 	}
-	saysOpen := func(server string, from int) sight {
+	saysWritable := func(server string, from int) sight {
 		return sight{server: server, source: byAsking, open: true, from: at(from), to: at(from + 1)}
 	}
 	quickReturn := []sight{
-		yes("db1", 0, 1), saysClosed("db1", 10), yes("db2", 200, 201), yes("db2", 386, 387), yes("db1", 750, 751),
+		yes("db1", 0, 1), saysReadOnly("db1", 10), yes("db2", 200, 201), yes("db2", 386, 387), yes("db1", 750, 751),
 	}
 	tests := []struct {
 		name string
@@ -190,18 +190,22 @@ func TestJudgeOnTwoWritableServers(t *testing.T) {
 		{"both", []sight{yes("db1", 0, 1), yes("db2", 4, 5), yes("db1", 9, 10), yes("db2", 19, 20)}, 4 * time.Millisecond},
 		{"there and back", []sight{yes("db1", 0, 1), no("db1", 2, 3), yes("db2", 4, 5), yes("db2", 6, 7), no("db2", 8, 9), yes("db1", 10, 11), yes("db1", 12, 13)}, 0},
 		{"a frozen server that wakes up", []sight{yes("db1", 0, 1), yes("db2", 4, 5), yes("db2", 19, 20), yes("db1", 30, 31)}, 14 * time.Millisecond},
-		{"there and back, and no client got in", []sight{yes("db1", 0, 1), saysClosed("db1", 2), yes("db2", 4, 5), yes("db2", 1999, 2000), yes("db1", 2010, 2011)}, 0},
-		{"a server that says closed, and takes writes", []sight{yes("db1", 0, 1), saysClosed("db1", 2), yes("db2", 4, 5), yes("db1", 9, 10), yes("db2", 19, 20)}, 4 * time.Millisecond},
-		{"there and back within a second", append(quickReturn, saysOpen("db1", 755)), 0},
+		{"there and back, and no client got in",
+			[]sight{yes("db1", 0, 1), saysReadOnly("db1", 2), yes("db2", 4, 5), yes("db2", 1999, 2000),
+				yes("db1", 2010, 2011)}, 0},
+		{"a server that says closed, and takes writes",
+			[]sight{yes("db1", 0, 1), saysReadOnly("db1", 2), yes("db2", 4, 5), yes("db1", 9, 10), yes("db2", 19, 20)},
+			4 * time.Millisecond},
+		{"there and back within a second", append(quickReturn, saysWritable("db1", 755)), 0},
 		{
 			"a server that takes a write, still says closed, and opens later",
-			append(quickReturn, saysClosed("db1", 755), saysOpen("db1", 765)), 185 * time.Millisecond,
+			append(quickReturn, saysReadOnly("db1", 755), saysWritable("db1", 765)), 185 * time.Millisecond,
 		},
 		{"nobody", nil, 0},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			if got := bothOpen(tt.all); got != tt.want {
+			if got := bothWritable(tt.all); got != tt.want {
 				t.Errorf("two writable servers for %v, want %v", got, tt.want)
 			}
 		})

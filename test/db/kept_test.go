@@ -65,8 +65,8 @@ func markRows(wanted map[int64]bool, text []byte) {
 	}
 }
 
-// tailIsKept checks a server that had commits which the primary lacks, and follows now. It has none of
-// them any more, and they are in files beside its data.
+// tailIsKept checks a replica that had commits which the primary lacks. They must be gone from its
+// data, and saved in files beside them.
 func (b *bed) tailIsKept(node, primary string) {
 	b.t.Helper()
 	have := b.hasSameRows(node, primary)
@@ -76,7 +76,8 @@ func (b *bed) tailIsKept(node, primary string) {
 	}
 }
 
-// hasSameRows checks that a replica has every acknowledged row, and only rows of the primary. It returns the primary's.
+// hasSameRows checks that a replica has every acknowledged row, and no row that the primary lacks.
+// It returns the primary's rows.
 func (b *bed) hasSameRows(node, primary string) rows {
 	b.t.Helper()
 	b.hasAll(node)
@@ -124,8 +125,8 @@ func oldPrimaryMeetsArchive(b *bed, primary, standby string) {
 	b.tailIsKept(primary, standby)
 }
 
-// thirdHasTail has commits reach the third member and not the standby. It becomes the next standby
-// without a person.
+// thirdHasTail lets commits reach the third member and not the standby. The third member must
+// become the next standby without an operator.
 func thirdHasTail(b *bed, primary, standby string) {
 	b.hasAll(third)
 	b.must(b.SignalDaemon(third, syscall.SIGSTOP)) // otherwise it would replace the standby
@@ -137,12 +138,12 @@ func thirdHasTail(b *bed, primary, standby string) {
 	b.must(b.SignalDaemon(third, syscall.SIGCONT))
 	b.must(b.Heal())
 	b.takenBy(standby)
-	b.await(third+" is the partner", func() bool { return b.memberState(standby).Standby == third })
+	b.await(third+" is the partner", func() bool { return b.databaseStatus(standby).Standby == third })
 	b.tailIsKept(third, standby)
 }
 
-// rebuildKeepsLostWrites replaces the data of a former primary that has acknowledged writes which a
-// person gave up. Each of them is still beside the data.
+// rebuildKeepsLostWrites rebuilds a former primary that has acknowledged writes whose loss an
+// operator accepted. Each of them must still be beside the new data.
 func (b *bed) rebuildKeepsLostWrites(former, primary string) {
 	b.t.Helper()
 	var lost []int64

@@ -43,13 +43,14 @@ func (b *bed) acceptsLoss(primary, standby string, patterns ...string) {
 		return append([]string{"db", "accept-loss", group, "--to", node, "--reason", "the test wants it"}, flags...)
 	}
 	patterns = append(patterns, "makes "+standby+" the primary", "writes that "+primary+" acknowledged", primary+" afterwards: .*needs a rebuild")
-	b.await(standby+" reports its server", func() bool { s := b.memberState(standby).Server; return s != nil && s.Up })
+	b.await(standby+" reports its server",
+		func() bool { s := b.databaseStatus(standby).Server; return s != nil && s.Up })
 	b.refusesAlike(standby, "not a member", to("arb")...)
 	b.refusesAlike(standby, "the primary "+primary+" is not responding", "db", "rebuild", group)
 	b.confirmUnderLease(primary, standby)
 	b.prints(standby, to(standby, "--dry-run"), append(patterns, "nothing was changed")...)
 	b.prints(standby, to(standby, "--dry-run", "-o", "json"), `"to": "`+standby, `"dry_run": true`, `"previous_primary": "`+primary)
-	if d := b.memberState(standby); d.Primary != primary {
+	if d := b.databaseStatus(standby); d.Primary != primary {
 		b.t.Fatalf("after a dry run: %v", d)
 	}
 	b.prints(standby, to(standby, "--yes"), append(patterns, "next: .*db status")...)
@@ -60,7 +61,8 @@ func (b *bed) acceptsLoss(primary, standby string, patterns ...string) {
 // rehearsesRebuild checks the dry run on a node that has errant transactions.
 func (b *bed) rehearsesRebuild(node, primary, oldData string) {
 	b.t.Helper()
-	b.await(node+" has errant transactions", func() bool { s := b.memberState(node).Server; return s != nil && s.Errant != "" })
+	b.await(node+" has errant transactions",
+		func() bool { s := b.databaseStatus(node).Server; return s != nil && s.Errant != "" })
 	mark := b.file(node, "data", "only-in-the-old-data")
 	b.must(os.WriteFile(mark, nil, 0o644))
 	b.refusesAlike(primary, "is the primary", "db", "rebuild", group)

@@ -29,7 +29,7 @@ func (b *bed) beginMaintenance() {
 func (b *bed) awaitStandby(primary, standby string) {
 	b.t.Helper()
 	b.await(standby+" is the standby of "+primary, func() bool {
-		d := b.memberState("arb")
+		d := b.databaseStatus("arb")
 		return d.Primary == primary && d.Standby == standby
 	})
 	b.heartbeats(primary, 3)
@@ -54,7 +54,7 @@ func failoverInMaintenance(b *bed, _, _ string) {
 	logged, spareLogged := b.logged(primary), b.logged(spare)
 	b.signalServer(primary, syscall.SIGKILL)
 	ahead := func() bool { return spareLogged("solevip db extra") } // its rebuild waits for the end of the maintenance
-	b.await(spare+" follows, or is ahead", func() bool { return ahead() || b.memberState("arb").Standby == spare })
+	b.await(spare+" follows, or is ahead", func() bool { return ahead() || b.databaseStatus("arb").Standby == spare })
 	if !ahead() {
 		b.awaitStandby(standby, spare)
 	}

@@ -82,7 +82,7 @@ type logReader struct {
 	end  func()
 }
 
-// startReader returns when the tool receives.
+// startReader starts a tool that reads the primary's log, and returns once it receives.
 func (b *bed) startReader(host, primary string) logReader {
 	b.t.Helper()
 	b.must(os.MkdirAll(b.file(host), 0o755))
@@ -122,35 +122,36 @@ func (r logReader) receives() {
 }
 
 // readersChangeNothing attaches backup tools, one of them on the standby's own machine. The standby
-// stays, and becomes it again after its replication was restarted.
+// keeps its role, and gets it back after its replication was restarted.
 func readersChangeNothing(b *bed, primary, standby string) {
 	readers := []logReader{b.startReader(toolHost, primary), b.startReader(toolHost, primary), b.startReader(standby, primary)}
 	b.keepsStandby(primary, standby, b.often(2, 8), "with readers of the log")
 	b.insist(standby, b.engine.say(bounceCopy))
-	b.keepsPairing(primary)
+	b.awaitStandbyAgain(primary)
 	for _, r := range readers {
 		r.receives()
 		r.end()
 	}
 }
 
-// keepsPairing waits until a status that is newer than the last change says that the standby may
+// awaitStandbyAgain waits until a status that is newer than the last change says that the standby may
 // take over.
-func (b *bed) keepsPairing(primary string) {
+func (b *bed) awaitStandbyAgain(primary string) {
 	b.t.Helper()
 	b.heartbeats(primary, 2)
 	b.must(b.by.paired(b))
 }
 
-// neverStandsIn has a stranger offer acknowledgements, also while the standby's server restarts.
-// The standby is not driven away. Commits wait when it is cut off, so it has them all afterwards.
+// neverStandsIn has a foreign replica offer acknowledgements, also while the standby's server
+// restarts. The standby is not displaced. Commits wait while it is cut off, so it has them all
+// afterwards.
 func neverStandsIn(start func(b *bed, primary, standby string) (end func())) befall {
 	return func(b *bed, primary, standby string) {
 		defer start(b, primary, standby)()
-		b.keepsPairing(primary)
+		b.awaitStandbyAgain(primary)
 		b.stopServer(standby) // solevip starts it again
 		b.must(b.up(standby))
-		b.keepsPairing(primary)
+		b.awaitStandbyAgain(primary)
 		b.keepsStandby(primary, standby, b.often(1, 8), "beside a stranger")
 		b.must(b.Cut(lab.Between(primary, standby)...))
 		time.Sleep(time.Second) // what was acknowledged before the cut arrives
@@ -170,7 +171,7 @@ func evictedInMaintenance(b *bed, primary, standby string) {
 	b.still(2*time.Second, "by a foreign replica, with the standby cut off")
 	b.must(b.Heal())
 	b.mustAsk(primary, "maintenance", "off")
-	b.keepsPairing(primary)
+	b.awaitStandbyAgain(primary)
 }
 
 // failsOver cuts the primary's power, and waits until the standby takes writes. With alone_after:

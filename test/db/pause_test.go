@@ -27,7 +27,7 @@ func dumpPausesReplay(b *bed, primary, standby string) {
 		b.t.Errorf("replay was resumed after %v", lasted)
 	}
 	b.catchesUp(primary, standby)
-	b.keepsPairing(primary)
+	b.awaitStandbyAgain(primary)
 
 	b.t.Log("a switchover waits for the end of a pause")
 	b.say(standby, holdApplier)

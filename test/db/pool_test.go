@@ -87,7 +87,7 @@ func (b *bed) useUpConnections(node string) {
 			conn, err := db.Conn(login)
 			cancel()
 			if isCrowded(err) {
-				p.count(map[bool]achievement{true: primaryRefused, false: standbyRefused}[b.lastWriter() == node])
+				p.count(map[bool]achievement{true: primaryRefused, false: standbyRefused}[b.lastPrimary() == node])
 				return nil
 			}
 			if b.engine.refuses(err) || !b.Powered(node) {
@@ -113,8 +113,8 @@ func (b *bed) freeConnections() (resume func()) {
 	return func() { p.greedyPause.Store(false) }
 }
 
-// lastWriter is the server that acknowledged the newest write.
-func (l *load) lastWriter() string {
+// lastPrimary is the server that acknowledged the newest write.
+func (l *load) lastPrimary() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.acks[len(l.acks)-1].server

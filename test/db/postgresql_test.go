@@ -41,8 +41,8 @@ func TestPostgreSQL(t *testing.T) {
 	}
 }
 
-// tablespaceOnThePrimaryAlone is how a standby fails to apply: no row of its own can be in the way,
-// but it ends when the log names a directory that its machine lacks.
+// tablespaceOnThePrimaryAlone makes replay fail. A standby has no rows of its own that could
+// conflict, but it exits when the log names a directory that its machine lacks.
 func tablespaceOnThePrimaryAlone(b *bed, primary, standby string) {
 	makeRoom := func(node string) {
 		b.must(exec.Command("install", "-d", "-o", postgres.Owner(), b.file(node, "space")).Run())
@@ -186,8 +186,8 @@ func (p postgreSQL) readLog(_ *bed, _, dir string) []string {
 	return []string{p.programs() + "/pg_receivewal", "--host=" + lab.VIP.String(), "--username=reader", "--synchronous", "--no-loop", "--directory=" + dir}
 }
 
-// followAndAnswer takes the name that the primary waits for, as a standby does whose settings were
-// copied from the standby's.
+// followAndAnswer takes the name that the primary waits for, like a replica whose settings were
+// copied from the standby.
 func (p postgreSQL) followAndAnswer(b *bed, primary string) []string {
 	b.t.Helper()
 	var name string

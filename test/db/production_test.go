@@ -278,8 +278,8 @@ func (b *bed) achieves(before map[achievement]int, all ...achievement) {
 	}
 }
 
-// judgeProduction checks, on a pair that is whole again, that every companion works and that the
-// status asks nothing of a person. It returns a note for the table.
+// judgeProduction checks, on a pair that has recovered, that every companion works and that the
+// status asks nothing of an operator. It returns a note for the table.
 func (b *bed) judgeProduction(primary string) string {
 	b.t.Helper()
 	p := b.production
@@ -323,8 +323,9 @@ func (b *bed) replicaFollows(primary string) {
 	})
 }
 
-// hasForeignRow reports whether some rows have one that the primary lacks. A commit that waits for the
-// standby is in the log before the primary shows it, so the primary is asked after later commits ended.
+// hasForeignRow reports whether the rows include one that the primary lacks. A commit that waits
+// for the standby is in the log before the primary shows it, so the primary is queried after later
+// commits have ended.
 func (b *bed) hasForeignRow(there rows, primary string) bool {
 	b.t.Helper()
 	b.more(20)
@@ -337,7 +338,7 @@ func (b *bed) hasForeignRow(there rows, primary string) bool {
 	return false
 }
 
-// keptBy are the acknowledged writes that a server has. Whether it lacks any is judged elsewhere.
+// keptBy returns the acknowledged writes that a server has. Other checks find those that it lacks.
 func (b *bed) keptBy(primary string) (kept []ack) {
 	b.t.Helper()
 	acks := b.acked()

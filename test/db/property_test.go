@@ -52,7 +52,7 @@ var settingChanges = []change{
 	{"a lock in the applier's way", onPostgreSQL, false, func(b *bed, primary, standby string) {
 		// A standby whose applier waits can't take the new name that a stranger has cost it, and the next commit would wait.
 		b.heartbeats(primary, 2)
-		b.await(standby+" may take over", func() bool { return mayTakeOver(b.memberState(primary), standby) })
+		b.await(standby+" may take over", func() bool { return mayTakeOver(b.databaseStatus(primary), standby) })
 		b.t.Cleanup(b.begin(standby, blockApplier))
 		b.say(primary, meetBlock)
 	}},
@@ -144,10 +144,11 @@ func (r round) play(b *bed) (yes bool) {
 	if r.harmless() {
 		watch = patience
 	}
-	for end := time.Now().Add(watch); !mayTakeOver(b.memberState(r.asked), standby); time.Sleep(50 * time.Millisecond) {
+	end := time.Now().Add(watch)
+	for ; !mayTakeOver(b.databaseStatus(r.asked), standby); time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(end) {
 			if r.harmless() {
-				b.t.Errorf("%s may not take over after harmless changes: %+v", standby, b.memberState(r.asked))
+				b.t.Errorf("%s may not take over after harmless changes: %+v", standby, b.databaseStatus(r.asked))
 			}
 			return false
 		}

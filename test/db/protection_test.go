@@ -45,7 +45,7 @@ func protect(t testing.TB, lo *lab.Options, o options) protection {
 // stay writable, so only acknowledged writes count there.
 func (p protection) twoPrimaries(sights []sight) time.Duration {
 	if p == underFence {
-		return bothOpen(sights)
+		return bothWritable(sights)
 	}
 	return lab.TwoAtOnce(open(sights, byWrites))
 }

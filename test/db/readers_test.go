@@ -51,7 +51,7 @@ func TestReadersLeaveAStandbyThatLags(t *testing.T) {
 		release := b.begin(standby, blockApplier)
 		b.say(primary, meetBlock)
 		b.readersAreOn(primary)
-		if d := b.memberState(primary); d.Standby != standby {
+		if d := b.databaseStatus(primary); d.Standby != standby {
 			b.t.Fatalf("the readers moved because the partner was dropped, not for its lag: %+v", d)
 		}
 		release()

@@ -112,7 +112,7 @@ func socketsAreDeleted(b *bed, primary, standby string) {
 	b.awaitCause(api.StateNoFailover, problem.LoginsRefused, standby)
 	b.noSwitchover(primary, standby, "to a server that accepts no new connection")
 	time.Sleep(pastRefusalLimit)
-	if d := b.memberState(primary); d.Standby != standby || b.serverPID(standby) != pid {
+	if d := b.databaseStatus(primary); d.Standby != standby || b.serverPID(standby) != pid {
 		b.t.Errorf("the standby was dropped or restarted: %v", d)
 	}
 	for _, node := range []string{primary, standby} {

@@ -32,7 +32,7 @@ func (b *bed) roles() (primary, standby, spare string) {
 	b.t.Helper()
 	b.whole()
 	b.await("all three members replicate", func() bool {
-		d := b.memberState("arb")
+		d := b.databaseStatus("arb")
 		primary, standby, spare = d.Primary, d.Standby, d.Spare
 		return mayTakeOver(d, standby) && spare != "" && spare != standby
 	})
@@ -42,7 +42,7 @@ func (b *bed) roles() (primary, standby, spare string) {
 func (b *bed) awaitSpare(primary, want string) {
 	b.t.Helper()
 	b.await(fmt.Sprintf("the spare is %q", want), func() bool {
-		d := b.memberState(primary)
+		d := b.databaseStatus(primary)
 		return d.Primary == primary && d.Spare == want
 	})
 }
@@ -66,7 +66,7 @@ func (b *bed) replaces(what string, fault func(standby string)) (former string) 
 	from, logged := now(), b.logged(primary)
 	fault(standby)
 	time.Sleep(2 * time.Second) // asking for the status would take the processor from the replacement
-	b.await(spare+" may take over", func() bool { return mayTakeOver(b.memberState(primary), spare) })
+	b.await(spare+" may take over", func() bool { return mayTakeOver(b.databaseStatus(primary), spare) })
 	b.stays(primary, "after a replacement")
 	if logged("commits become asynchronous") {
 		b.t.Errorf("%s: commits became asynchronous", what)
@@ -131,7 +131,7 @@ func primaryDiesInReplacement(b *bed, _, _ string) {
 			"acknowledged": func() bool {
 				return ofSpare("starting or resuming replication") && b.since(cut.Add(400*time.Millisecond)) > 0
 			},
-			"proved": func() bool { return b.memberState("arb").Standby == spare },
+			"proved": func() bool { return b.databaseStatus("arb").Standby == spare },
 		}[step]
 		for ; !reached(); time.Sleep(time.Millisecond) {
 			if time.Since(cut) > patience {
@@ -142,7 +142,7 @@ func primaryDiesInReplacement(b *bed, _, _ string) {
 		b.must(b.Heal())
 		time.Sleep(2 * ttl)
 		outcome := "failed over"
-		if d := b.memberState("arb"); d.Primary == primary && d.Standby == "" {
+		if d := b.databaseStatus("arb"); d.Primary == primary && d.Standby == "" {
 			outcome = "stayed down"
 			b.still(ttl, "although no standby was proved")
 			b.must(b.PowerOn(primary))

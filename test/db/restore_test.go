@@ -208,7 +208,7 @@ func commandFails(b *bed, primary, standby string) {
 	slow := b.On(ctx, standby, b.Binary, "db", "rebuild", group, "--run-dir", b.RunDir(standby))
 	b.must(slow.Start())
 	b.await("db status has bytes, a rate and the time left", func() bool {
-		s := b.memberState(standby).Server
+		s := b.databaseStatus(standby).Server
 		return s != nil && s.Copying.Bytes > 0 && s.Copying.BytesPerSecond > 0 && s.Copying.LeftMS > 0
 	})
 	b.tells(standby, "/s, ")

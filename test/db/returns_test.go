@@ -11,8 +11,8 @@ import (
 	"github.com/solevip/solevip/api"
 )
 
-// backUp takes a backup of the primary's data, which lacks the writes that follow. It returns how to
-// put that in their place.
+// backUp takes a backup of the primary's data, which lacks the writes that follow. It returns a
+// function that replaces the data with the backup.
 func (b *bed) backUp(primary string) (restore func()) {
 	b.t.Helper()
 	backup := filepath.Join(b.Dir, "backup")
@@ -34,7 +34,8 @@ func returnsWithBackup(b *bed, primary, standby string) {
 	b.rebuild(primary)
 }
 
-// lonePrimaryReturnsWithBackup leaves no complete copy. A person goes on with the backup.
+// lonePrimaryReturnsWithBackup leaves no complete copy. An operator accepts the loss, and continues
+// with the backup.
 func lonePrimaryReturnsWithBackup(b *bed, primary, standby string) {
 	b.must(b.PowerOff(standby))
 	b.stays(primary, "without its partner")
@@ -72,19 +73,20 @@ func (b *bed) bothDie(primary, standby string) {
 	b.must(b.Thaw("arb"))
 }
 
-// isOutdated reports whether the status says so of a primary, which must not have taken a write since
-// it returned.
+// isOutdated reports whether the status calls the primary's data outdated. The primary must not
+// have accepted a write since it returned.
 func (b *bed) isOutdated(primary string, returned time.Time) bool {
 	b.t.Helper()
 	if slices.ContainsFunc(b.ackedBy(primary), func(a ack) bool { return a.sent.After(returned) }) {
 		b.t.Fatalf("%s takes writes, and lacks acknowledged ones", primary)
 	}
-	return slices.ContainsFunc(b.memberState("arb").Nodes, func(n api.DatabaseNode) bool { return n.Node == primary && n.Outdated })
+	return slices.ContainsFunc(b.databaseStatus("arb").Nodes,
+		func(n api.DatabaseNode) bool { return n.Node == primary && n.Outdated })
 }
 
-// standbyGoesOn brings both back, and the primary stays closed. A standby of PostgreSQL is complete
-// after a restart, and may take over by itself. Otherwise nobody writes until accept-loss, and nothing
-// leads a person to replace the only complete copy.
+// standbyGoesOn brings both servers back, and the primary stays read-only. A standby of PostgreSQL
+// is complete after a restart, and may take over by itself. Otherwise no server is writable until
+// accept-loss, and no advice leads an operator to replace the only complete copy.
 func (b *bed) standbyGoesOn(primary, standby string) {
 	b.t.Helper()
 	from := now()
@@ -99,7 +101,7 @@ func (b *bed) standbyGoesOn(primary, standby string) {
 	b.tells(standby, "accept-loss")
 	for range b.often(2, 10) {
 		b.still(heartbeat, "by a writer that lacks acknowledged writes")
-		if said := saidOf(b.memberState(standby), standby); strings.Contains(said, "db rebuild") {
+		if said := saidOf(b.databaseStatus(standby), standby); strings.Contains(said, "db rebuild") {
 			b.t.Fatalf("the status advises replacing the only complete copy: %s", said)
 		}
 	}
@@ -112,7 +114,7 @@ func (b *bed) standbyGoesOn(primary, standby string) {
 }
 
 // saidOf is all that the status of a node says about that node.
-func saidOf(d memberState, node string) (said string) {
+func saidOf(d databaseStatus, node string) (said string) {
 	for _, n := range d.Nodes {
 		if n.Node == node {
 			said = n.Why + "; " + n.Note
@@ -121,8 +123,8 @@ func saidOf(d memberState, node string) (said string) {
 	return fmt.Sprintf("%s; %+v", said, d.Server)
 }
 
-// returnsTooLate brings a dead primary back when its successor has purged the log since then. It
-// reports whether that one follows all the same, as PostgreSQL does with an archive.
+// returnsTooLate brings a dead primary back after its successor has purged the log that it needs.
+// It reports whether the former primary follows anyway, as PostgreSQL does with an archive.
 func (b *bed) returnsTooLate(primary, standby string) (follows bool) {
 	b.t.Helper()
 	b.must(b.PowerOff(primary))

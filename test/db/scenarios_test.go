@@ -280,7 +280,7 @@ var scenarios = []scenario{
 		b.must(b.PowerOff(standby))
 		b.must(b.PowerOff(primary))
 		b.must(b.PowerOn(primary))
-		b.opensAlone(primary)
+		b.promotesAlone(primary)
 	}},
 	{name: "29 both lose power, and return together", short: true, befall: func(b *bed, primary, standby string) {
 		b.must(b.PowerOff(primary))

@@ -22,7 +22,7 @@ func formerStandbyReturns(b *bed, _, _ string) {
 	primary, former, next := b.roles()
 	b.signalServer(former, syscall.SIGSTOP)
 	b.must(b.SignalDaemon(former, syscall.SIGSTOP))
-	b.await(next+" is the standby", func() bool { return b.memberState(primary).Standby == next })
+	b.await(next+" is the standby", func() bool { return b.databaseStatus(primary).Standby == next })
 	b.recreatesLockedAccount(primary)
 	b.heartbeats(primary, 2)
 	b.must(b.Cut(lab.Between(primary, next)...))

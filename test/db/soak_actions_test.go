@@ -241,10 +241,10 @@ func (s *soak) missMoves(node string, moveBack func()) {
 	ahead, kept := s.rows(node), s.rows(standby)
 	maps.DeleteFunc(ahead, func(id int64, _ int) bool { return kept[id] > 0 })
 	s.remark(fmt.Sprintf("%s had %d rows that were given up", node, len(ahead)))
-	s.await(primary+" may take over", func() bool { return mayTakeOver(s.memberState(standby), primary) })
+	s.await(primary+" may take over", func() bool { return mayTakeOver(s.databaseStatus(standby), primary) })
 	moveBack()
 	s.takenBy(primary)
-	s.await(standby+" may take over", func() bool { return mayTakeOver(s.memberState(primary), standby) })
+	s.await(standby+" may take over", func() bool { return mayTakeOver(s.databaseStatus(primary), standby) })
 
 	s.must(s.SignalDaemon(node, syscall.SIGSTOP))
 	s.must(s.Heal())

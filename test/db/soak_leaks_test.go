@@ -149,10 +149,10 @@ func (s *soak) scrape(node string) func(name string) float64 {
 func TestJudgeOnLeaks(t *testing.T) {
 	const steps = 80
 	for _, tt := range []struct {
-		name   string
-		amount func(step int) int
-		runID  int // in steps, between two reloads
-		leaks  bool
+		name     string
+		amount   func(step int) int
+		lifetime int // in steps, between two reloads
+		leaks    bool
 	}{
 		{"steady", func(int) int { return 0 }, steps, false},
 		{"peaks", func(step int) int { return step % 2 * step }, steps, false},
@@ -165,7 +165,7 @@ func TestJudgeOnLeaks(t *testing.T) {
 		for i, r := range resources {
 			log, found := usageLog{}, false
 			for step := range steps {
-				sample := usageSample{role: daemonRole{primary: step >= 50}, allocations: float64(step % tt.runID)}
+				sample := usageSample{role: daemonRole{primary: step >= 50}, allocations: float64(step % tt.lifetime)}
 				if sample.amounts[i] = float64(30 + tt.amount(step)); sample.role.primary {
 					sample.amounts[i] += 40
 				}

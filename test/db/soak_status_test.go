@@ -160,7 +160,7 @@ func (s *soak) rebuildAfterLostDDL() {
 	}
 	former := s.before.primary
 	diverged := func(n api.DatabaseNode) bool { return n.Node == former && n.State == api.DatabaseDiverged }
-	if slices.ContainsFunc(s.memberState(former).Nodes, diverged) {
+	if slices.ContainsFunc(s.databaseStatus(former).Nodes, diverged) {
 		s.rebuild(former)
 		s.rebuilds++
 		s.remark(former + " needed a rebuild")

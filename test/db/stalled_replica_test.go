@@ -33,7 +33,7 @@ func onThreeIdleMembers(t *testing.T, test func(b *bed, primary, standby, replic
 				})
 			}
 			b.must(b.by.paired(b))
-			standby := b.memberState(primary).Standby
+			standby := b.databaseStatus(primary).Standby
 			test(b, primary, standby, b.servers[slices.IndexFunc(b.servers, func(n string) bool { return n != primary && n != standby })])
 		})
 	}
@@ -50,7 +50,7 @@ func TestAStalledReplicaIsATask(t *testing.T) {
 		b.showsReplicaTask(replica, problem.NotReceiving)
 		for range 15 { // attempts to reconnect don't end it
 			if time.Sleep(heartbeat); len(b.tasksAbout("arb", replica)) != 1 {
-				b.t.Fatalf("the task did not last: %v", b.memberState("arb"))
+				b.t.Fatalf("the task did not last: %v", b.databaseStatus("arb"))
 			}
 		}
 		_, err = b.RunOn(b.t.Context(), primary, "nft", "delete table ip test")
@@ -89,7 +89,7 @@ func TestStatusAroundAStandbyOutOfService(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	onThreeIdleMembers(t, func(b *bed, primary, standby, replica string) {
-		b.await("the replica is a spare", func() bool { return b.memberState("arb").Spare == replica })
+		b.await("the replica is a spare", func() bool { return b.databaseStatus("arb").Spare == replica })
 		b.succeeds("arb", "switchover", group, "--to", replica, "--dry-run") // a backup's lock counts for 30 s more
 		logged, printed := b.watchLog(primary), make(chan string, 1)
 		go func() {
@@ -139,7 +139,7 @@ func (b *bed) showsReplicaTask(replica string, code api.Code) {
 	for _, asked := range b.clusterNodes() {
 		var status, db string
 		err := b.awaited(asked+" shows "+string(code)+" once", func() bool {
-			if time.Sleep(heartbeat / 2); len(b.memberState(asked).ReplicaProblems) != 1 {
+			if time.Sleep(heartbeat / 2); len(b.databaseStatus(asked).ReplicaProblems) != 1 {
 				return false
 			}
 			var statusErr, dbErr error
@@ -163,8 +163,8 @@ func TestPlannedWorkIsNoReplicaProblem(t *testing.T) {
 		b.must(b.by.paired(b))
 		b.rebuild(replica)
 		for range 20 {
-			if time.Sleep(heartbeat); len(b.memberState("arb").ReplicaProblems) > 0 {
-				b.t.Fatal(b.memberState("arb"))
+			if time.Sleep(heartbeat); len(b.databaseStatus("arb").ReplicaProblems) > 0 {
+				b.t.Fatal(b.databaseStatus("arb"))
 			}
 		}
 	})
@@ -178,7 +178,7 @@ func TestADelayedReplicaIsOnlyATask(t *testing.T) {
 		b.say(replica, delayApplier)
 		b.showsReplicaTask(replica, problem.Behind)
 		logged("group db is missing a healthy asynchronous replica")
-		if !b.memberState(replica).Server.FurtherReplica {
+		if !b.databaseStatus(replica).Server.FurtherReplica {
 			b.t.Error("its problem would page")
 		}
 	})

@@ -85,7 +85,7 @@ func primaryDiskFills(b *bed, primary, standby string) {
 	b.catchesUp(standby, primary)
 }
 
-// primaryDiskIsTight is a warning while commits end.
+// primaryDiskIsTight checks that a nearly full disk only causes a warning while commits succeed.
 func primaryDiskIsTight(b *bed, primary, _ string) {
 	check := b.untouched(primary)
 	b.load.eased.Store(true) // or the clients would use the rest up
@@ -99,7 +99,7 @@ func primaryDiskIsTight(b *bed, primary, _ string) {
 
 func (b *bed) saysUp(primary string) {
 	b.t.Helper()
-	if d := b.memberState("arb"); d.Primary != primary || !d.NoWrites.IsZero() {
+	if d := b.databaseStatus("arb"); d.Primary != primary || !d.NoWrites.IsZero() {
 		b.t.Errorf("the status doesn't say that %s is up: %v", primary, d)
 	}
 }
@@ -111,14 +111,15 @@ func primaryIsLocked(b *bed, primary, standby string) {
 	b.tells(primary, "waiting for a lock")
 	time.Sleep(tolerance)
 	b.saysUp(primary)
-	if d := b.memberState("arb"); d.Standby != standby {
+	if d := b.databaseStatus("arb"); d.Standby != standby {
 		b.t.Errorf("a lock has cost the writer its partner: %v", d)
 	}
 	release()
 	check("after a lock")
 }
 
-// lonePrimaryIsSlow leaves the kill to a person.
+// lonePrimaryIsSlow checks that solevip leaves it to an operator to kill a slow primary without a
+// standby.
 func lonePrimaryIsSlow(b *bed, primary, standby string) {
 	b.must(b.PowerOff(standby))
 	b.withoutStandby(primary, "when it is off")
@@ -131,10 +132,11 @@ func lonePrimaryIsSlow(b *bed, primary, standby string) {
 	check("after it stood still")
 }
 
-// killedWithoutSuccessor has the primary restart and open by itself.
+// killedWithoutSuccessor checks that the primary is restarted and promoted again without an
+// operator.
 func killedWithoutSuccessor(b *bed, primary, standby string) {
 	b.mustAsk(standby, "node", "standby", standby, "--reason", "the test wants it", "--yes")
-	b.await(primary+" knows of the standby", func() bool { return !mayTakeOver(b.memberState(primary), standby) })
+	b.await(primary+" knows of the standby", func() bool { return !mayTakeOver(b.databaseStatus(primary), standby) })
 	b.signalServer(primary, syscall.SIGKILL)
 	b.takenBy(primary)
 	b.mustAsk(standby, "node", "online", standby)

@@ -14,10 +14,10 @@ import (
 // heartbeat is how often the writer commits one.
 const heartbeat = time.Second
 
-// memberState is what db status says of the group.
-type memberState api.Database
+// databaseStatus is what db status says of the group.
+type databaseStatus api.Database
 
-func (d memberState) String() string {
+func (d databaseStatus) String() string {
 	text, _ := json.Marshal(d) // it came from JSON
 	return string(text)
 }
@@ -29,25 +29,25 @@ func (b *bed) Status(ctx context.Context, node string) (api.Status, error) {
 	return client.(*api.Client).Status(ctx)
 }
 
-// memberState asks a node. The result is empty when its daemon gives no answer.
-func (b *bed) memberState(asked string) memberState {
+// databaseStatus asks a node. The result is empty when its daemon gives no answer.
+func (b *bed) databaseStatus(asked string) databaseStatus {
 	s, err := b.Status(b.t.Context(), asked)
 	if d := lab.GroupOf(s).Database; err == nil && d != nil {
-		return memberState(*d)
+		return databaseStatus(*d)
 	}
-	return memberState{}
+	return databaseStatus{}
 }
 
-// printedState is [bed.memberState] as the command line prints it.
-func (b *bed) printedState(asked string) memberState {
+// printedStatus is [bed.databaseStatus] as the command line prints it.
+func (b *bed) printedStatus(asked string) databaseStatus {
 	out, _ := b.Ask(b.t.Context(), asked, "", "db", "status", "-o", "json") // the exit code repeats the answer
-	var all map[string]memberState
+	var all map[string]databaseStatus
 	_ = json.Unmarshal([]byte(out), &all)
 	return all[group]
 }
 
 // mayTakeOver reports whether a status says so of a node that isn't the writer.
-func mayTakeOver(d memberState, node string) bool {
+func mayTakeOver(d databaseStatus, node string) bool {
 	return d.Primary != node && slices.ContainsFunc(d.Nodes, func(n api.DatabaseNode) bool { return n.Node == node && n.MayTakeOver })
 }
 
@@ -58,8 +58,8 @@ func (b *bed) lastHeartbeat(node string) int {
 	return n
 }
 
-// heartbeats waits for the time of so many, and on a busy machine until the primary has committed
-// them. While commits wait there are none, so three more seconds end the wait, too.
+// heartbeats waits for the time that n heartbeats take, and on a busy machine until the primary has
+// committed them. There are none while commits wait, so it gives up after three more seconds.
 func (b *bed) heartbeats(primary string, n int) {
 	from, first := time.Now(), b.lastHeartbeat(primary)
 	due := time.Duration(n) * heartbeat
@@ -72,7 +72,7 @@ func (b *bed) heartbeats(primary string, n int) {
 // saysYes reports whether any machine says that a node may take over.
 func (b *bed) saysYes(node string) bool {
 	for _, n := range b.Machines() {
-		if b.Powered(n.Name) && mayTakeOver(b.printedState(n.Name), node) {
+		if b.Powered(n.Name) && mayTakeOver(b.printedStatus(n.Name), node) {
 			return true
 		}
 	}
@@ -85,7 +85,7 @@ func (b *bed) saysNo(primary, standby, when string) {
 	b.t.Helper()
 	for _, n := range []int{2, 1} {
 		if b.heartbeats(primary, n); b.saysYes(standby) {
-			b.t.Fatalf("%s may take over %s: %v", standby, when, b.memberState(primary))
+			b.t.Fatalf("%s may take over %s: %v", standby, when, b.databaseStatus(primary))
 		}
 	}
 }
@@ -94,18 +94,18 @@ func (b *bed) saysNo(primary, standby, when string) {
 func (b *bed) withoutStandby(primary, when string) {
 	b.t.Helper()
 	b.await("the ledger names no partner "+when, func() bool {
-		d := b.memberState("arb")
+		d := b.databaseStatus("arb")
 		return d.Primary == primary && d.Standby == ""
 	})
 }
 
-// keepsStandby checks for so many heartbeats that the ledger names the same standby, and that it may
-// take over in the end.
+// keepsStandby checks that the ledger names the same standby for the given number of heartbeats,
+// and that the standby may take over in the end.
 func (b *bed) keepsStandby(primary, standby string, heartbeats int, when string) {
 	b.t.Helper()
 	for range heartbeats {
 		b.heartbeats(primary, 1)
-		if d := b.memberState(primary); d.Primary != "" && (d.Primary != primary || d.Standby != standby) {
+		if d := b.databaseStatus(primary); d.Primary != "" && (d.Primary != primary || d.Standby != standby) {
 			b.t.Fatalf("%s is not the partner of %s any more %s: %v", standby, primary, when, d)
 		}
 	}

@@ -107,8 +107,8 @@ func (b *bed) lonePrimaryDies(primary, standby string) {
 	b.must(b.PowerOff(primary))
 }
 
-// respawnLonePrimary starts a killed daemon again, as its unit would, if it died after its server
-// had opened and before that had a standby. Nobody may take over from it then.
+// respawnLonePrimary restarts a killed daemon, as its unit would, if it died after its server was
+// promoted and before that had a standby. No node may take over from it then.
 func (b *bed) respawnLonePrimary(node string) {
 	b.t.Helper()
 	b.await("the daemon on "+node+" is gone", func() bool { return !b.Runs(node) })
@@ -120,8 +120,8 @@ func (b *bed) respawnLonePrimary(node string) {
 	}
 }
 
-// neverIncomplete watches a standby that may have forgotten what it received. It may take over, if
-// it has all; the judge will tell.
+// neverIncomplete watches a standby that may have forgotten what it received. It may take over only
+// if it has every acknowledged write, which the final check verifies.
 func (b *bed) neverIncomplete(standby string) {
 	b.t.Helper()
 	from := now()
@@ -253,8 +253,8 @@ func (b *bed) writeSecretly(node string) {
 	b.stopServer(node)
 }
 
-// meddle changes a setting that the promise stands on, and cuts the standby off at once. The
-// partnership ends, and the standby, which lacks writes afterwards, doesn't take over.
+// meddle changes a setting that the guarantee depends on, and cuts the standby off at once. The
+// standby lacks writes afterwards, so it must be dropped and must not take over.
 func (b *bed) meddle(primary, standby string, what phrase) {
 	b.t.Helper()
 	b.say(primary, what)
@@ -287,7 +287,8 @@ func (b *bed) whole() {
 	b.must(b.by.paired(b))
 }
 
-// catchesUp waits until the standby has applied what the primary wrote alone, as long as it gets on.
+// catchesUp waits until the standby has applied what the primary wrote alone, as long as it makes
+// progress.
 func (b *bed) catchesUp(primary, standby string) {
 	b.t.Helper()
 	defer b.easeOff(0)()
@@ -309,10 +310,10 @@ func (b *bed) often(short, long int) int {
 	return short
 }
 
-// opensAlone waits until a last primary that is back without the other member takes writes. On a
-// virtual machine nobody can prove then that its former boot is over. So the status must name the
-// command, on the arbiter too, and a person gives it.
-func (b *bed) opensAlone(primary string) {
+// promotesAlone waits until the last primary accepts writes after it has returned without the other
+// member. On a virtual machine nothing proves then that its former boot is over. So the status must
+// name the command, on the arbiter too, and an operator runs it.
+func (b *bed) promotesAlone(primary string) {
 	b.t.Helper()
 	var g api.Group
 	b.await(primary+" holds the group, or it is blocked", func() bool {

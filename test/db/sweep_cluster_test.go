@@ -186,7 +186,7 @@ func (c *cluster) operate(node string, args ...string) {
 	c.eventually("repeating the command is enough", func() error {
 		repeats++
 		_, err := c.ask(node, args...)
-		if args[1] == "rebuild" && c.memberState(node).Primary == node { // its source died, and it has taken over
+		if args[1] == "rebuild" && c.databaseStatus(node).Primary == node { // its source died, and it has taken over
 			return nil
 		} else if err != nil {
 			time.Sleep(time.Second)

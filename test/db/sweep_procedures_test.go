@@ -75,7 +75,7 @@ func (c *cluster) crashAndHoldPrimary() {
 	c.crashPrimary()
 	if c.awaitFailover() {
 		c.await(c.state.third+" is the standby", func() bool {
-			return c.memberState(c.state.standby).Standby == c.state.third
+			return c.databaseStatus(c.state.standby).Standby == c.state.third
 		})
 	}
 }
@@ -102,7 +102,7 @@ func (c *cluster) failOverBehindReplica() {
 // awaitFailover returns false if the standby was dropped before the crash, as on a busy machine.
 func (c *cluster) awaitFailover() bool {
 	c.await("the standby takes over, or is dropped", func() bool {
-		d := c.memberState(c.state.standby)
+		d := c.databaseStatus(c.state.standby)
 		c.strayed = d.Primary != c.state.standby
 		return !c.strayed || d.Primary != "" && d.Standby != c.state.standby
 	})
@@ -147,7 +147,7 @@ func (c *cluster) replaceStandby() {
 		c.must(err)
 	}
 	c.await("a member that is in service has replaced the standby", func() bool {
-		d := c.memberState(c.state.standby)
+		d := c.databaseStatus(c.state.standby)
 		return mayTakeOver(d, c.state.third) || d.Primary == c.state.third
 	})
 	c.succeeds(c.state.third, "node", "online", c.state.standby)
@@ -189,7 +189,7 @@ func (c *cluster) reinstallStandby() {
 	c.install(node)
 	c.must(c.Respawn(node))
 	c.must(c.up(node))
-	c.await(c.state.third+" is the standby", func() bool { return mayTakeOver(c.memberState(node), c.state.third) })
+	c.await(c.state.third+" is the standby", func() bool { return mayTakeOver(c.databaseStatus(node), c.state.third) })
 }
 
 func (c *cluster) initStandby() { c.operate(c.state.standby, "db", "init", group, "--yes") }

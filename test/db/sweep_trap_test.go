@@ -187,10 +187,10 @@ func (c *cluster) serve(node string, conn *net.UnixConn) {
 		err = errors.Join(c.SignalDaemon(node, syscall.SIGKILL), c.awaitExit(pid))
 		time.Sleep(200 * time.Millisecond) // the unit's RestartSec
 		err = errors.Join(err, c.Respawn(node), c.awaited("the daemon on "+node+" answers", func() bool {
-			return c.memberState(node).Server != nil
+			return c.databaseStatus(node).Server != nil
 		}))
 	}
-	if d := c.memberState(node); err == nil && (d.Primary == "" || d.DetachedBy != "") && t.fault != killDaemon &&
+	if d := c.databaseStatus(node); err == nil && (d.Primary == "" || d.DetachedBy != "") && t.fault != killDaemon &&
 		c.serverPID(node) == 0 {
 		err = c.startUnmanaged(node)
 	}

@@ -22,7 +22,7 @@ func TestMemberTable(t *testing.T) {
 			b := newBed(t, builtIn{}, s.o)
 			primary := b.primaryNode()
 			b.load.end()
-			standby := b.memberState(primary).Standby
+			standby := b.databaseStatus(primary).Standby
 			replica := b.servers[slices.IndexFunc(b.servers, func(n string) bool { return n != primary && n != standby })]
 			at := map[kinds]string{onMariaDB: `\d+-\d+-\d+`, onMySQL: `[0-9a-f]{8}…:1-\d+`, onPostgreSQL: `\d+ \w+/\w+`}[kind]
 			for _, asked := range []string{"arb", primary, replica} {
@@ -41,7 +41,7 @@ func TestMemberTable(t *testing.T) {
 			b.lagsByMegabytes(primary, standby, kind)
 
 			b.must(b.by.paired(b))
-			if b.memberState(primary).Standby == replica {
+			if b.databaseStatus(primary).Standby == replica {
 				standby, replica = replica, standby
 			}
 			timeline := b.member(primary).Timeline
@@ -117,7 +117,7 @@ func (b *bed) showsRows(asked string, rows map[string]string) {
 
 // member is a member's entry in the arbiter's JSON.
 func (b *bed) member(node string) api.DatabaseNode {
-	for _, n := range b.memberState("arb").Nodes {
+	for _, n := range b.databaseStatus("arb").Nodes {
 		if n.Node == node {
 			return n
 		}

@@ -142,7 +142,7 @@ func retries(ctx context.Context, db *sql.DB, id int64) (err error) {
 
 // oldestWait is how long a commit on a node has waited for the partner, or negative without an answer.
 func (b *bed) oldestWait(node string) time.Duration {
-	if server := b.memberState(node).Server; server != nil {
+	if server := b.databaseStatus(node).Server; server != nil {
 		return time.Duration(server.OldestWaitMS) * time.Millisecond
 	}
 	return -1

@@ -115,7 +115,7 @@ func (b *bed) rejoins(former, primary string) {
 	b.t.Helper()
 	b.await(former+" replicates from "+primary, func() bool {
 		time.Sleep(200 * time.Millisecond) // the status takes the processor from the rewind
-		d := b.memberState(primary)
+		d := b.databaseStatus(primary)
 		return d.Primary == primary && (d.Standby == former || d.Spare == former)
 	})
 	b.isComplete(primary)
@@ -196,7 +196,7 @@ func (b *bed) needsConfirmation(primary, to string) {
 	b.t.Helper()
 	command := "solevip fence confirm " + primary
 	b.tells(to, command)
-	b.await(to+" reports its server", func() bool { s := b.memberState(to).Server; return s != nil && s.Up })
+	b.await(to+" reports its server", func() bool { s := b.databaseStatus(to).Server; return s != nil && s.Up })
 	b.refusesAlike(to, command, "db", "accept-loss", group, "--to", to, "--reason", "it is silent")
 }
 
@@ -221,7 +221,7 @@ func thirdLeavesLivingPrimary(b *bed, _, _ string) {
 	primary, standby, spare := b.roles()
 	b.depose(primary, standby, b.signalsDaemon(primary, syscall.SIGSTOP), func() {
 		b.rejoins(spare, standby)
-		b.await(spare+" is the standby", func() bool { return b.memberState(standby).Standby == spare })
+		b.await(spare+" is the standby", func() bool { return b.databaseStatus(standby).Standby == spare })
 		b.opens(primary)
 		b.must(b.SignalDaemon(primary, syscall.SIGCONT))
 	})

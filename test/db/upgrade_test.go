@@ -97,7 +97,7 @@ func (b *bed) reloadUpgraded(primary, standby string, order ...string) {
 		b.awaitVerdict(true, standby+" can take over", order[:i+1]...)
 		for range b.often(1, 8) { // in make test-db, longer than alone_after
 			b.more(500)
-			if d := b.memberState(node); d.Standby != standby {
+			if d := b.databaseStatus(node); d.Standby != standby {
 				b.t.Fatalf("%s is not the partner after the upgrade of %s: %+v", standby, node, d)
 			}
 		}
@@ -132,7 +132,7 @@ func TestUpgradeAfterAStop(t *testing.T) {
 				b.relaySyncIsSettled(primary)
 				b.relaySyncIsSettled(standby)
 			}
-			b.keepsPairing(primary)
+			b.awaitStandbyAgain(primary)
 			b.failsOver(primary, standby)
 		}
 		s := scenario{name: "stop " + r.Version + ", then upgrade", o: options{protection: underFence}, befall: upgrade}
@@ -186,7 +186,7 @@ func (b *bed) awaitVerifiedReplication(replica, primary string) {
 	b.answers(replica, `SELECT count(*) FROM pg_stat_wal_receiver
 		WHERE status = 'streaming' AND conninfo LIKE '%channel_binding=require%'`, "1")
 	b.answers(primary, "SELECT min(ssl::int) FROM pg_stat_ssl JOIN pg_stat_replication USING (pid)", "1")
-	b.keepsPairing(primary)
+	b.awaitStandbyAgain(primary)
 }
 
 // useUnsafeDefaults sets up what releases before 0.6.0 left unsafe. The result checks that an

@@ -138,7 +138,7 @@ func (b *bed) verifies(replica, primary string) {
 			!strings.Contains(out, string(problem.ReplicationUnprotected))
 	})
 	b.answers(primary, "SELECT MIN(ssl_type = 'ANY') FROM mysql.user WHERE user LIKE 'solevip%'", "1")
-	b.keepsPairing(primary)
+	b.awaitStandbyAgain(primary)
 }
 
 // receiverStatus returns the replica's status, without the first word of each column's name.
@@ -175,7 +175,7 @@ func (b *bed) killMembersSessions(primary string) {
 func (b *bed) reconnectsReplicas(primary string) {
 	b.t.Helper()
 	b.killMembersSessions(primary)
-	b.keepsPairing(primary)
+	b.awaitStandbyAgain(primary)
 }
 
 func (b *bed) certificateFile(node, variable string) string {
@@ -253,7 +253,7 @@ func (b *bed) refusesImpostor(replica, primary string, pair *servercert.Pair) {
 	if logins := fake.logins.Load(); logins > 0 {
 		b.t.Errorf("the impostor got %d logins", logins)
 	}
-	b.keepsPairing(primary)
+	b.awaitStandbyAgain(primary)
 }
 
 // impostor greets like a server, and counts the clients that go on to log in.

@@ -14,26 +14,26 @@ mtype = { OneHolder };
 mtype = { Failover, UnfencedFailover, Failsafe, FailoverAfterFailsafe };
 /* Rules. */
 mtype = {
-  WaitForLease, TakeQuotesBeat, TakeKeepsSuspect, CountFromSending, RenewOnlyHolder, GuardExpires,
+  WaitForLease, TakeQuotesRenewal, TakeKeepsSuspect, CountFromSending, RenewOnlyHolder, GuardExpires,
   BindAwaitsClear, ReleaseEndsPermit, FenceIsVerified, FenceNeedsEvidence, PromiseRestartsWatch,
-  AllHeirsPromise, CountFromAsking, NoRevival, OnlyHeirsTake, RestartRestartsWatch, NoPause
+  AllSuccessorsPromise, CountFromAsking, NoRevival, OnlySuccessorsTake, RestartRestartsWatch, NoPause
 };
 
 byte ttl;
 
 /* The ledger. */
 byte holder = 0, suspect = NONE;
-byte outsider = NONE; /* a member that is not among the holder's heirs */
+byte outsider = NONE; /* a member that is not among the holder's successors */
 bool fenceFailed;
 
 typedef Member {
   /* As the holder. It may have been deposed without knowing it. */
   bool mine;             /* it took the group, and has not given it up */
   bool clear;            /* it has seen that there is no suspect */
-  unsigned lease : 3;    /* tenure.until, and the guard's timer in the kernel */
-  unsigned beat : 3;     /* what an agreed Beat gives when its answer arrives */
+  unsigned lease : 3;    /* lease.until, and the guard's timer in the kernel */
+  unsigned renewal : 3;     /* what an agreed Renew gives when its answer arrives */
   unsigned asked : 3;    /* the same for the oldest request for promises */
-  unsigned promises : 3; /* the set of heirs that have promised since that request */
+  unsigned promises : 3; /* the set of successors that have promised since that request */
   bool releasing;        /* a Release is on its way */
   /* As a challenger. */
   unsigned watch : 3;    /* facts.silentAt */
@@ -48,7 +48,7 @@ byte i;
 
 #define my       m[me]
 #define only(n)  (1 << n)
-#define heirs    (7 & ~only(me) & ~only(outsider))
+#define successors    (7 & ~only(me) & ~only(outsider))
 #define max(a, b) (a > b -> a : b)
 
 /* Machine.permit. The VIP counts as up whenever it may be. */
@@ -56,17 +56,17 @@ byte i;
 
 /* ---- The lease ---- */
 
-/* Beat.apply. One that is agreed late gives less time than this. */
-#define mayBeat (my.mine && rule(RenewOnlyHolder, holder == me))
-inline agreeBeat() {
-  log("Renew"); my.beat = ttl; silence = 0;
-  when(holder == me, each(i, m[i].watch = (i == me -> 0 : ttl); when(keeps(TakeQuotesBeat), m[i].taking = false)))
+/* Renew.apply. One that is agreed late gives less time than this. */
+#define mayRenew (my.mine && rule(RenewOnlyHolder, holder == me))
+inline agreeRenewal() {
+  log("Renew"); my.renewal = ttl; silence = 0;
+  when(holder == me, each(i, m[i].watch = (i == me -> 0 : ttl); when(keeps(TakeQuotesRenewal), m[i].taking = false)))
 }
 
 /* Machine.renew. */
 inline renew() {
   log("renews its lease");
-  my.lease = (keeps(CountFromSending) -> max(my.lease, my.beat) : ttl); my.beat = 0
+  my.lease = (keeps(CountFromSending) -> max(my.lease, my.renewal) : ttl); my.renewal = 0
 }
 
 /* Machine.challenge, facts.takeable. */
@@ -80,7 +80,7 @@ inline setHolder(to) {
 inline clearSuspect() { suspect = NONE; fenceFailed = false; each(i, m[i].taking = false) }
 
 /* Take.apply. */
-#define mayTake (my.taking && rule(OnlyHeirsTake, holder == NONE || outsider != me))
+#define mayTake (my.taking && rule(OnlySuccessorsTake, holder == NONE || outsider != me))
 inline take() {
   log("Take"); spend(takes);
   when(suspect == NONE || !keeps(TakeKeepsSuspect), suspect = holder);
@@ -89,7 +89,7 @@ inline take() {
 }
 
 /* Machine.unbind: for any reason, also when it learns of a successor. */
-inline giveUp() { my.mine = false; my.clear = false; my.lease = 0; my.beat = 0; my.asked = 0; my.promises = 0 }
+inline giveUp() { my.mine = false; my.clear = false; my.lease = 0; my.renewal = 0; my.asked = 0; my.promises = 0 }
 
 /* Machine.release. */
 inline release() {
@@ -101,7 +101,7 @@ inline release() {
 /* Release.apply, Record.free. */
 inline free() { when(holder == me, setHolder(NONE)); when(suspect == me, clearSuspect()); my.releasing = false }
 
-/* ---- Evidence: pursuit.next ---- */
+/* ---- Evidence: fenceAttempt.next ---- */
 
 /* Clear.apply after a fence; also Attest.apply, and Register.apply for a new boot. */
 inline endBoot() {
@@ -111,12 +111,12 @@ inline endBoot() {
 }
 
 /* Clear.expire, facts.detaches. */
-#define pursues   (my.mine && holder == me && suspect != NONE)
-#define mayExpire (pursues && (protection == Lease || fenceFailed && rule(FenceNeedsEvidence, protection == FenceOrDetached)))
+#define hasSuspect   (my.mine && holder == me && suspect != NONE)
+#define mayExpire (hasSuspect && (protection == Lease || fenceFailed && rule(FenceNeedsEvidence, protection == FenceOrDetached)))
 
 /* ---- Failsafe ---- */
 
-/* Shared.Promise. The heir never refuses, because its record may be old. */
+/* Shared.Promise. The successor never refuses, because its record may be old. */
 #define mayPromise(to) (m[to].asked > 0 && me != outsider)
 inline promise(to) {
   printf("> %d promises %d\n", me, to);
@@ -125,7 +125,7 @@ inline promise(to) {
 }
 
 /* Failsafe.Answered, Promised.extend. */
-#define mayExtend (my.promises != 0 && rule(AllHeirsPromise, my.promises == heirs) && rule(NoRevival, my.lease > 0))
+#define mayExtend (my.promises != 0 && rule(AllSuccessorsPromise, my.promises == successors) && rule(NoRevival, my.lease > 0))
 inline extend() {
   log("renews its lease by promises");
   my.lease = (keeps(CountFromAsking) -> max(my.lease, my.asked) : ttl); my.asked = 0; my.promises = 0
@@ -135,7 +135,7 @@ inline extend() {
 
 #define elapse(timer) when(timer > 0, timer--)
 inline tick() {
-  elapse(m[i].lease); elapse(m[i].beat); elapse(m[i].asked); elapse(m[i].watch);
+  elapse(m[i].lease); elapse(m[i].renewal); elapse(m[i].asked); elapse(m[i].watch);
   when(m[i].asked == 0, m[i].promises = 0)
 }
 
@@ -162,11 +162,11 @@ active [3] proctype member() {
     if
     :: step(mayChallenge, log("proposes Take"); my.taking = true)
     :: step(mayTake, take())
-    :: step(pursues && protection != Lease, log("fails to fence"); fenceFailed = true)
+    :: step(hasSuspect && protection != Lease, log("fails to fence"); fenceFailed = true)
     :: step(mayExpire, log("Clear, without a fence"); clearSuspect())
     :: step(my.mine && holder == me && suspect == NONE, log("sees that there is no suspect"); my.clear = true)
-    :: step(my.beat > 0, renew())
-    :: step(mayBeat, agreeBeat())
+    :: step(my.renewal > 0, renew())
+    :: step(mayRenew, agreeRenewal())
     :: step(me == 0, tickAll())
     :: step(mayPause, log("runs while the others are paused"); i = me; tick(); i = 0)
     :: step(my.clear, log("asks for promises"); my.asked = ttl; my.promises = 0) /* Failsafe.Requests */

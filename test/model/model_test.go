@@ -30,7 +30,7 @@ func onLease(without, target, protection string) search {
 var leaseMistakes = []search{
 	onLease("WaitForLease", oneHolder, lease),
 	onLease("WaitForLease", oneHolder, detached),
-	onLease("TakeQuotesBeat", oneHolder, lease),
+	onLease("TakeQuotesRenewal", oneHolder, lease),
 	onLease("TakeKeepsSuspect", oneHolder, fence),
 	onLease("CountFromSending", oneHolder, lease),
 	onLease("RenewOnlyHolder", oneHolder, lease),
@@ -40,10 +40,10 @@ var leaseMistakes = []search{
 	onLease("FenceIsVerified", oneHolder, fence),
 	onLease("FenceNeedsEvidence", oneHolder, fence),
 	onLease("PromiseRestartsWatch", oneHolder, lease),
-	onLease("AllHeirsPromise", oneHolder, lease),
+	onLease("AllSuccessorsPromise", oneHolder, lease),
 	onLease("CountFromAsking", oneHolder, lease),
 	onLease("NoRevival", oneHolder, lease),
-	onLease("OnlyHeirsTake", oneHolder, lease),
+	onLease("OnlySuccessorsTake", oneHolder, lease),
 	onLease("RestartRestartsWatch", oneHolder, lease),
 }
 
@@ -79,17 +79,17 @@ func onStandby(without, target, protection, kind string, takes, acceptedLosses i
 
 var standbyMistakes = []search{
 	// The ledger.
-	onStandby("OnlyStandbyOpens", noLoss, fence, byName, 1, 0),
-	onStandby("SameLife", noLoss, fence, anyReplica, 1, 0),
-	onStandby("OpenAwaitsClear", oneWritable, fence, byName, 1, 0),
-	onStandby("OpenDropsStandby", noLoss, fence, byName, 0, 0),
-	onStandby("OpenQuotesEpoch", noLoss, fence, byName, 2, 0),
-	onStandby("AloneQuotesEpoch", deposedIsSilent, lease, byName, 1, 0),
-	onStandby("PairQuotesSerial", noLoss, fence, byName, 0, 0),
+	onStandby("OnlyStandbyIsPromoted", noLoss, fence, byName, 1, 0),
+	onStandby("SameRunID", noLoss, fence, anyReplica, 1, 0),
+	onStandby("SetPrimaryAwaitsClear", oneWritable, fence, byName, 1, 0),
+	onStandby("SetPrimaryDropsStandby", noLoss, fence, byName, 0, 0),
+	onStandby("SetPrimaryQuotesEpoch", noLoss, fence, byName, 2, 0),
+	onStandby("DropStandbyQuotesEpoch", deposedIsSilent, lease, byName, 1, 0),
+	onStandby("AddStandbyQuotesSerial", noLoss, fence, byName, 0, 0),
 	onStandby("FenceIsVerified", oneWritable, fence, byName, 1, 0),
 	onStandby("FenceNeedsEvidence", oneWritable, fence, byName, 1, 0),
 	// After accept-loss, no standby cuts the previous primary off.
-	onStandby("NoExpiryAfterEntrust", deposedIsSilent, lease, byName, 2, 1),
+	onStandby("NoExpiryAfterAcceptLoss", deposedIsSilent, lease, byName, 2, 1),
 	onStandby("OnlyStandbyDetaches", deposedIsSilent, detached, byName, 2, 1),
 	onStandby("RecordUnfenced", deposedIsSilent, lease, byName, 2, 1),
 	onStandby("RecordUnfenced", deposedIsSilent, detached, anyReplica, 2, 1),
@@ -97,8 +97,8 @@ var standbyMistakes = []search{
 	// Promotion and demotion.
 	onStandby("DemoteBeforeTake", deposedIsSilent, lease, byName, unlimited, unlimited),
 	onStandby("DemoteBeforeRelease", oneWritable, fence, byName, 1, 0),
-	onStandby("DetachBeforeOpen", deposedIsSilent, lease, byName, 1, 0),
-	onStandby("DetachBeforeOpen", deposedIsSilent, detached, anyReplica, 1, 0),
+	onStandby("DetachBeforePromote", deposedIsSilent, lease, byName, 1, 0),
+	onStandby("DetachBeforePromote", deposedIsSilent, detached, anyReplica, 1, 0),
 	// No replica may begin to acknowledge to a deposed primary.
 	onStandby("DetachmentLasts", deposedIsSilent, lease, byName, 1, 0),
 	onStandby("StartsAsynchronous", deposedIsSilent, lease, anyReplica, 1, 0),
@@ -106,13 +106,13 @@ var standbyMistakes = []search{
 	onStandby("FollowOnlyHolder", deposedIsSilent, lease, byName, 1, 0),
 	// Adding, dropping and replacing the standby.
 	onStandby("LedgerDropsFirst", noLoss, fence, byName, 0, 0),
-	onStandby("WaitBeforePair", noLoss, fence, byName, 0, 0),
+	onStandby("WaitBeforeAddStandby", noLoss, fence, byName, 0, 0),
 	onStandby("ProveStandby", noLoss, fence, byName, 0, 0),
 	onStandby("ShutOut", noLoss, fence, anyReplica, 0, 0),
 	onStandby("LetInAfterReport", noLoss, fence, anyReplica, 0, 0),
-	onStandby("AwaitOpenProposal", noLoss, fence, byName, 0, 0),
+	onStandby("AwaitPendingProposal", noLoss, fence, byName, 0, 0),
 	onStandby("RestartDistrustsProposals", noLoss, fence, anyReplica, 0, 0),
-	onStandby("RewindChangesLife", noLoss, fence, byName, 2, 1),
+	onStandby("RewindChangesRunID", noLoss, fence, byName, 2, 1),
 }
 
 // Without a power fence, a deposed primary stays writable. The guard holds back the replies to all

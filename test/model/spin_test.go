@@ -84,7 +84,8 @@ func compile(t *testing.T, model string, depth int) verifier {
 // run returns the history that leads to a failed assertion, or nil if an exhaustive search finds none.
 func (v verifier) run(t *testing.T, s search) ([]string, error) {
 	t.Helper()
-	env := append(os.Environ(), fmt.Sprint("takes=", s.takes), fmt.Sprint("entrusts=", s.acceptedLosses), fmt.Sprint("ttl=", s.ttl))
+	env := append(os.Environ(), fmt.Sprint("takes=", s.takes), fmt.Sprint("acceptedLosses=", s.acceptedLosses),
+		fmt.Sprint("ttl=", s.ttl))
 	for key, name := range map[string]string{"protection": s.protection, "kind": s.kind, "without": s.without, "target": s.target} {
 		value, known := v.values[name]
 		if !known {

@@ -16,33 +16,33 @@ mtype = { NoLoss, DeposedIsSilent, OneWritable };
 mtype = { Failover, UnfencedFailover, Replacement, LossAccepted, SuspectedAgain, Failback };
 /* Rules. */
 mtype = {
-  OnlyStandbyOpens, SameLife, OpenAwaitsClear, OpenDropsStandby, OpenQuotesEpoch, AloneQuotesEpoch,
-  PairQuotesSerial, FenceIsVerified, FenceNeedsEvidence, NoExpiryAfterEntrust, OnlyStandbyDetaches,
+  OnlyStandbyIsPromoted, SameRunID, SetPrimaryAwaitsClear, SetPrimaryDropsStandby, SetPrimaryQuotesEpoch, DropStandbyQuotesEpoch,
+  AddStandbyQuotesSerial, FenceIsVerified, FenceNeedsEvidence, NoExpiryAfterAcceptLoss, OnlyStandbyDetaches,
   RecordUnfenced, KeepUnfenced, DemoteBeforeTake, DemoteBeforeRelease,
-  DetachBeforeOpen, DetachmentLasts, StartsAsynchronous, LedgerDropsFirst, WaitBeforePair,
-  ProveStandby, ShutOut, LetInAfterReport, AwaitOpenProposal, RestartDistrustsProposals,
-  FollowOnlyHolder, SourceBeforeAck, RewindChangesLife, NoCancel
+  DetachBeforePromote, DetachmentLasts, StartsAsynchronous, LedgerDropsFirst, WaitBeforeAddStandby,
+  ProveStandby, ShutOut, LetInAfterReport, AwaitPendingProposal, RestartDistrustsProposals,
+  FollowOnlyHolder, SourceBeforeAck, RewindChangesRunID, NoCancel
 };
 
 mtype kind;
-byte entrusts; /* how many more times an operator may run db accept-loss */
+byte acceptedLosses; /* how many more times an operator may run db accept-loss */
 
 /* The ledger: arbiter.Group and arbiter.Data. */
 byte holder = 0, suspect = NONE;
 byte primary = 0, standby = 1, unfenced = NONE; /* Data.Primary, Data.Standby, Data.Unfenced */
 bool writes = true;   /* Group.Writes: the holder was promoted in this epoch */
-bool entrusted;       /* Data.Epoch == 0 */
-bool sameLife = true; /* the standby's server still has the run id in Data.RunID */
+bool lossAccepted;       /* Data.Epoch == 0 */
+bool sameRunID = true; /* the standby's server still has the run ID in Data.RunID */
 
-/* The member in a Pair that is on its way, and whether its server still has the run id in it. */
-byte pairing = NONE;
-bool pairLife;
+/* The member in an AddStandby that is on its way, and whether its server still has the run ID in it. */
+byte adding = NONE;
+bool addingRunID;
 
 #define DEMOTED  0
-#define PROPOSED 1 /* it awaits the answer to Open */
-#define RECORDED 2 /* Open was agreed, and Server.Open is next */
+#define PROPOSED 1 /* it awaits the answer to SetPrimary */
+#define RECORDED 2 /* SetPrimary was agreed, and Driver.Promote is next */
 #define SERVING  3
-#define DROPPED  4 /* Alone was agreed, and Server.DisableSync is next */
+#define DROPPED  4 /* DropStandby was agreed, and Driver.DisableSync is next */
 
 typedef Member {
   /* The server. */
@@ -55,16 +55,16 @@ typedef Member {
   bool lacks;                    /* it may lack an acknowledged commit; no decision reads this */
   /* The daemon, and the last record that it has read. */
   unsigned phase : 3;
-  unsigned seenPrimary : 2; /* NONE unless Standing.Holds */
+  unsigned seenPrimary : 2; /* NONE unless GroupState.Holds */
   unsigned seenStandby : 2;
   bool current;             /* Data.Serial has not changed since */
-  bool opening;             /* an Open is on its way */
-  bool openLife;            /* it quotes the run id in Data.RunID */
-  bool proposed             /* a Pair that quotes that serial may be on its way */
+  bool promoting;             /* a SetPrimary is on its way */
+  bool promotingRunID;            /* it quotes the run ID in Data.RunID */
+  bool proposed             /* an AddStandby that quotes that serial may be on its way */
 };
 Member m[3];
 
-byte promoted = 0; /* the member of the last agreed Open */
+byte promoted = 0; /* the member of the last agreed SetPrimary */
 bool wasAlone;     /* only for the event Replacement */
 bool started;
 byte i;
@@ -80,19 +80,19 @@ byte i;
 /* ---- The ledger ---- */
 
 #define standbyHolds     (standby == holder && primary == suspect)            /* Group.StandbyHolds */
-#define suspectMayCommit (!standbyHolds && (entrusted || primary == suspect)) /* Group.SuspectMayCommit */
-#define mayWrite(life)   (primary == me || rule(OnlyStandbyOpens, standby == me && rule(SameLife, life))) /* Data.mayWrite */
+#define suspectMayCommit (!standbyHolds && (lossAccepted || primary == suspect)) /* Group.SuspectMayCommit */
+#define mayWrite(runID)   (primary == me || rule(OnlyStandbyIsPromoted, standby == me && rule(SameRunID, runID))) /* Data.mayWrite */
 
 inline setHolder(to) {
-  holder = to; writes = false; pairing = NONE; pairLife = false;
-  when(keeps(OpenQuotesEpoch), each(i, m[i].opening = false; m[i].openLife = false))
+  holder = to; writes = false; adding = NONE; addingRunID = false;
+  when(keeps(SetPrimaryQuotesEpoch), each(i, m[i].promoting = false; m[i].promotingRunID = false))
 }
 
 /* Every command that sets the standby raises Data.Serial. */
-inline setStandby(to, life) {
-  standby = to; sameLife = life;
+inline setStandby(to, runID) {
+  standby = to; sameRunID = runID;
   each(i, m[i].current = false);
-  when(keeps(PairQuotesSerial), pairing = NONE; pairLife = false)
+  when(keeps(AddStandbyQuotesSerial), adding = NONE; addingRunID = false)
 }
 
 /* daemon.keeperInput. The record then ages until the next read. A deposed primary that reads one
@@ -106,7 +106,7 @@ inline read() {
 }
 
 /* Take.apply, Machine.whyNot. Take, Clear and Release quote the epoch, so a late one is either
- * refused or the same as a late step. Only the run id in a Take may be outdated. */
+ * refused or the same as a late step. Only the run ID in a Take may be outdated. */
 #define mayTake (takes > 0 && holder != me && suspect != me && mayWrite(true) && rule(DemoteBeforeTake, my.phase == DEMOTED))
 inline take() {
   log("Take"); spend(takes);
@@ -115,9 +115,9 @@ inline take() {
   setHolder(me); read()
 }
 
-/* Clear.expire, pursuit.next. Any fence may have failed. */
+/* Clear.expire, fenceAttempt.next. Any fence may have failed. */
 #define mayExpire (holder == me && suspect != NONE && ( \
-  protection == Lease && (!suspectMayCommit || entrusted && !keeps(NoExpiryAfterEntrust)) || \
+  protection == Lease && (!suspectMayCommit || lossAccepted && !keeps(NoExpiryAfterAcceptLoss)) || \
   protection == FenceOrDetached && rule(OnlyStandbyDetaches, standbyHolds) || \
   !keeps(FenceNeedsEvidence) && standbyHolds))
 inline expire() {
@@ -133,51 +133,51 @@ inline release() {
   when(suspect == me, suspect = NONE)
 }
 
-/* Open.apply. The daemon may have given up waiting. */
-#define mayOpen (my.opening && rule(OpenAwaitsClear, suspect == NONE) && mayWrite(my.openLife))
-inline agreeOpen() {
+/* SetPrimary.apply. The daemon may have given up waiting. */
+#define maySetPrimary (my.promoting && rule(SetPrimaryAwaitsClear, suspect == NONE) && mayWrite(my.promotingRunID))
+inline agreeSetPrimary() {
   log("SetPrimary");
   event(Replacement, primary == 0 && standby == 2 && me == 2 && !wasAlone);
-  event(LossAccepted, entrusted && my.lacks);
+  event(LossAccepted, lossAccepted && my.lacks);
   event(Failback, standby == 0 && me == 0);
-  when(entrusted, my.lacks = false); /* the operator gave up what this server lacks now */
-  when(keeps(OpenDropsStandby), setStandby(NONE, false));
-  primary = me; promoted = me; writes = true; entrusted = false; unfenced = NONE;
-  my.opening = false; my.openLife = false;
+  when(lossAccepted, my.lacks = false); /* the operator gave up what this server lacks now */
+  when(keeps(SetPrimaryDropsStandby), setStandby(NONE, false));
+  primary = me; promoted = me; writes = true; lossAccepted = false; unfenced = NONE;
+  my.promoting = false; my.promotingRunID = false;
   when(my.phase == PROPOSED, my.phase = RECORDED; my.proposed = false)
 }
 
 /* AcceptLoss.apply, AcceptLoss.suspectAgain: db accept-loss names this member. */
-#define mayEntrust (entrusts > 0 && !writes && (unfenced == NONE || unfenced == me || suspect == NONE))
-inline entrust() {
-  log("is named by accept-loss"); spend(entrusts);
+#define mayAcceptLoss (acceptedLosses > 0 && !writes && (unfenced == NONE || unfenced == me || suspect == NONE))
+inline acceptLoss() {
+  log("is named by accept-loss"); spend(acceptedLosses);
   event(SuspectedAgain, unfenced != NONE && unfenced != me);
   when(unfenced != NONE && unfenced != me, suspect = unfenced; unfenced = NONE);
   when(!keeps(KeepUnfenced), unfenced = NONE);
-  primary = me; entrusted = true; setStandby(NONE, false)
+  primary = me; lossAccepted = true; setStandby(NONE, false)
 }
 
 /* ---- Promotion and demotion ---- */
 
-/* Server.Close: no waiting commit is acknowledged afterwards. */
-inline closeServer() { my.writable = false; my.waits = false; my.accepts = 0 }
+/* Driver.Demote: no waiting commit is acknowledged afterwards. */
+inline demoteServer() { my.writable = false; my.waits = false; my.accepts = 0 }
 
 /* Keeper.Demote, for any reason. A restarted daemon that inherits no lease also begins with it
  * (facts.follows). */
-inline demote() { closeServer(); my.phase = DEMOTED; my.proposed = false }
+inline demote() { demoteServer(); my.phase = DEMOTED; my.proposed = false }
 
-/* Keeper.makeWritable: Server.Complete, and then the proposal. */
-#define mayPromote (holder == me && (my.phase == DEMOTED || my.phase == SERVING) && rule(OpenAwaitsClear, suspect == NONE))
-inline complete() {
-  log("stops replicating, and proposes Open");
-  closeServer();
+/* Keeper.makeWritable: Driver.CatchUp, and then the proposal. */
+#define mayPromote (holder == me && (my.phase == DEMOTED || my.phase == SERVING) && rule(SetPrimaryAwaitsClear, suspect == NONE))
+inline catchUp() {
+  log("stops replicating, and proposes SetPrimary");
+  demoteServer();
   when(!keeps(DetachmentLasts), my.oldSource = my.source);
-  when(keeps(DetachBeforeOpen), my.source = NONE; my.acks = false);
-  my.phase = PROPOSED; my.opening = true; my.openLife = standby == me && sameLife
+  when(keeps(DetachBeforePromote), my.source = NONE; my.acks = false);
+  my.phase = PROPOSED; my.promoting = true; my.promotingRunID = standby == me && sameRunID
 }
 
-/* Server.Open. Commits wait with alone_after: never, and while a member can follow. */
-inline openServer(wait) {
+/* Driver.Promote. Commits wait with alone_after: never, and while a member can follow. */
+inline promoteServer(wait) {
   log("makes its server writable");
   my.writable = true; my.waits = wait; my.accepts = (kind == AnyReplica -> others(me) : 0); my.phase = SERVING;
   event(Failover, me == 1);
@@ -187,14 +187,14 @@ inline openServer(wait) {
 /* ---- The primary's keeper: Machine.chooseAsPrimary. It acts on its last record, even if deposed. ---- */
 
 #define serves         (my.phase == SERVING && my.seenPrimary == me && my.writable)
-#define hasPendingProposal (keeps(AwaitOpenProposal) && my.seenStandby == NONE && my.proposed) /* Machine.hasPendingProposal */
+#define hasPendingProposal (keeps(AwaitPendingProposal) && my.seenStandby == NONE && my.proposed) /* Machine.hasPendingProposal */
 
-/* Keeper.dropStandby, Alone.apply. In a replacement, commits keep waiting. */
-#define mayDrop (serves && rule(AloneQuotesEpoch, holder == me && writes))
+/* Keeper.dropStandby, DropStandby.apply. In a replacement, commits keep waiting. */
+#define mayDrop (serves && rule(DropStandbyQuotesEpoch, holder == me && writes))
 inline drop(next) { log("DropStandby"); setStandby(NONE, false); my.proposed = false; my.phase = next }
 
-/* Server.DisableSync. */
-inline unpair() {
+/* Driver.DisableSync. */
+inline disableSync() {
   log("stops waiting for a standby");
   my.waits = false; my.phase = SERVING;
   when(kind == ByName, my.accepts = 0)
@@ -203,23 +203,23 @@ inline unpair() {
 /* Machine.mayStopWaitingWithoutQuorum: a primary that has proposed no standby needs no drop. */
 #define mayEndFirstWait (serves && my.waits && my.seenStandby == NONE && !my.proposed)
 
-/* Keeper.addStandby, for a nominee or for the standby after its restart. Server.Pair first sets the
+/* Keeper.addStandby, for a nominee or for the standby after its restart. Driver.EnableSync first sets the
  * wait (replication.nameStandby, Host.ShutOut). Its proof may then fail. */
 #define mayAdd(r) (serves && !hasPendingProposal && offers(r, me) && (my.seenStandby == NONE || my.seenStandby == r))
 inline add(r, proved) {
   printf("> %d waits for %d\n", me, r);
-  when(keeps(WaitBeforePair), my.waits = true);
+  when(keeps(WaitBeforeAddStandby), my.waits = true);
   when(kind == ByName || my.seenStandby == NONE && keeps(ShutOut), my.accepts = only(r));
   if
   :: proved ->
-    log("proposes Pair"); my.proposed = true;
+    log("proposes AddStandby"); my.proposed = true;
     when(keeps(ProveStandby), m[r].lacks = my.lacks);
-    when(holder == me && writes && my.current, pairing = r; pairLife = true)
+    when(holder == me && writes && my.current, adding = r; addingRunID = true)
   :: else
   fi
 }
 
-/* Host.LetIn, Machine.mayRunTask, Standing.mayAcknowledge. A report takes effect at once, which is the
+/* Host.LetIn, Machine.mayRunTask, ledgerView.mayAcknowledge. A report takes effect at once, which is the
  * worst case. */
 #define reported(r) (!m[r].acks && rule(LetInAfterReport, my.current && m[r].current))
 #define mayLetIn(r) (kind == AnyReplica && serves && !(my.accepts & only(r)) && !hasPendingProposal && (my.seenStandby == NONE || reported(r)))
@@ -230,29 +230,29 @@ inline letIn(r) { printf("> %d lets %d in\n", me, r); my.accepts = my.accepts | 
 #define mayFollow (my.phase == DEMOTED && my.seenPrimary != NONE && my.seenPrimary != me)
 #define mayAck    (my.seenStandby == NONE || my.seenStandby == me) /* Machine.ShouldAcknowledge */
 
-inline newLife() { when(standby == me, sameLife = false); when(pairing == me, pairLife = false) }
+inline newRunID() { when(standby == me, sameRunID = false); when(adding == me, addingRunID = false) }
 
-/* Server.Follow. A rewind or rebuild removes what the source lacks, and changes the run id. */
+/* Driver.Follow. A rewind or rebuild removes what the source lacks, and changes the run ID. */
 inline follow(ack) {
   printf("> %d follows %d, acknowledging: %d\n", me, my.seenPrimary, ack);
   my.source = my.seenPrimary; my.acks = ack;
-  when(m[my.source].lacks, my.lacks = true; when(keeps(RewindChangesLife), newLife()))
+  when(m[my.source].lacks, my.lacks = true; when(keeps(RewindChangesRunID), newRunID()))
 }
 
 /* ---- Faults ---- */
 
-/* Server.Start: a server starts read-only. A replica may lose what it had not applied, and then has
- * a new run id. PostgreSQL resumes replication as it was set up; the others don't acknowledge. */
+/* Driver.Start: a server starts read-only. A replica may lose what it had not applied, and then has
+ * a new run ID. PostgreSQL resumes replication as it was set up; the others don't acknowledge. */
 inline restartServer() {
-  closeServer();
+  demoteServer();
   when(my.source != NONE && primary != me, my.lacks = true);
-  newLife();
+  newRunID();
   when(kind == AnyReplica, my.acks = !keeps(StartsAsynchronous));
   when(my.oldSource != NONE, my.source = my.oldSource; my.acks = true)
 }
 
 /* A daemon that inherits the lease doesn't know the proposals of the previous one
- * (replacement.settled). */
+ * (replacementState.oldProposalsAreStale). */
 inline restartDaemon() {
   log("restarts its daemon");
   read(); my.proposed = my.waits && keeps(RestartDistrustsProposals)
@@ -281,7 +281,7 @@ inline commit(p) {
 /* NoLoss covers each member that the ledger would promote without an operator. */
 inline check() {
   commit(0); commit(1); commit(2);
-  property(NoLoss, (entrusted || !m[primary].lacks) && (!sameLife || !m[standby].lacks));
+  property(NoLoss, (lossAccepted || !m[primary].lacks) && (!sameRunID || !m[standby].lacks));
   property(OneWritable, m[0].writable + m[1].writable + m[2].writable <= 1 || protection != Fence && target == 0);
   when(target == Replacement && !m[0].waits && standby != 2 && primary == 0, wasAlone = true)
 }
@@ -289,8 +289,8 @@ inline check() {
 /* This merges states that differ only in what no later step depends on. A member that the ledger doesn't
  * name is assumed to lack commits. */
 inline forget(n) {
-  when(n != primary && n != standby && n != pairing, m[n].lacks = true);
-  when(!m[n].acks && n != standby && n != pairing && keeps(StartsAsynchronous) && keeps(SourceBeforeAck), m[n].source = NONE);
+  when(n != primary && n != standby && n != adding, m[n].lacks = true);
+  when(!m[n].acks && n != standby && n != adding && keeps(StartsAsynchronous) && keeps(SourceBeforeAck), m[n].source = NONE);
   when(m[n].seenStandby != NONE, m[n].proposed = false);
   when(m[n].seenPrimary == n && m[n].phase == DEMOTED, m[n].seenPrimary = NONE; m[n].seenStandby = NONE; m[n].current = false);
   when(m[n].seenStandby == n, m[n].seenStandby = NONE);
@@ -304,11 +304,11 @@ active [3] proctype member() {
     if
     :: step(mayTake, take())
     :: step(mayExpire, expire())
-    :: step(mayPromote, complete())
-    :: step(mayOpen, agreeOpen())
-    :: step(my.phase == RECORDED, openServer(false))
-    :: step(my.phase == RECORDED, openServer(true))
-    :: step(mayEntrust, entrust())
+    :: step(mayPromote, catchUp())
+    :: step(maySetPrimary, agreeSetPrimary())
+    :: step(my.phase == RECORDED, promoteServer(false))
+    :: step(my.phase == RECORDED, promoteServer(true))
+    :: step(mayAcceptLoss, acceptLoss())
     :: step(mayRead, log("reads the ledger"); read())
     :: step(mayFollow && mayAck, follow(true))
     :: step(mayFollow, follow(false))
@@ -317,14 +317,14 @@ active [3] proctype member() {
     :: step(mayAdd(left(me)), add(left(me), false))
     :: step(mayAdd(right(me)), add(right(me), true))
     :: step(mayAdd(right(me)), add(right(me), false))
-    :: step(pairing == me, log("is named by Pair"); setStandby(me, pairLife)) /* Pair.apply */
+    :: step(adding == me, log("is named by AddStandby"); setStandby(me, addingRunID)) /* AddStandby.apply */
     :: step(mayLetIn(left(me)), letIn(left(me)))
     :: step(mayLetIn(right(me)), letIn(right(me)))
     :: step(mayDrop, drop(SERVING))
     :: step(mayDrop, drop(DROPPED))
-    :: step(mayEndFirstWait, unpair())
-    :: step(my.phase == DROPPED || serves && !keeps(LedgerDropsFirst), unpair())
-    :: step(holder == me && writes, log("has a late Alone or Open agreed"); setStandby(NONE, false))
+    :: step(mayEndFirstWait, disableSync())
+    :: step(my.phase == DROPPED || serves && !keeps(LedgerDropsFirst), disableSync())
+    :: step(holder == me && writes, log("has a late DropStandby or SetPrimary agreed"); setStandby(NONE, false))
     :: step(standby == me, log("withdraws as the standby"); setStandby(NONE, false)) /* Trust.apply */
     :: step(my.phase != DEMOTED, log("demotes its server"); demote())
     :: step(mayRelease, log("Release"); release())
@@ -341,7 +341,7 @@ active [3] proctype member() {
 /* Member 0 is the primary, 1 its standby, and 2 an asynchronous replica. */
 init {
   d_step {
-    setting(protection); setting(without); setting(target); setting(takes); setting(kind); setting(entrusts);
+    setting(protection); setting(without); setting(target); setting(takes); setting(kind); setting(acceptedLosses);
     m[0].phase = SERVING; m[0].writable = true; m[0].waits = true;
     m[0].accepts = (kind == AnyReplica -> others(0) : only(1));
     m[1].source = 0; m[1].acks = true;

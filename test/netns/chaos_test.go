@@ -114,7 +114,8 @@ func (d *dice) stick(on bool) error {
 	return bmc.Stuck(on)
 }
 
-// fixAll ends every fault. A fence that was ordered before may still hit, so machines are switched on until all is well.
+// fixAll ends every fault. A fence that was ordered earlier may still cut the power, so it keeps
+// switching machines on until the cluster is healthy.
 func (c *cluster) fixAll() {
 	c.t.Helper()
 	c.must(c.Heal())
@@ -126,7 +127,7 @@ func (c *cluster) fixAll() {
 	deadline := time.Now().Add(2 * patience)
 	for {
 		for _, n := range c.Machines() {
-			c.powerOn(n.Name)
+			c.recoverNode(n.Name)
 		}
 		ctx, cancel := context.WithTimeoutCause(c.t.Context(), 2*time.Second, errors.New("not whole yet"))
 		err := c.AwaitWhole(ctx)
@@ -140,9 +141,9 @@ func (c *cluster) fixAll() {
 	}
 }
 
-// powerOn brings a machine and its daemon back from whatever was done to them. A fence may hit it meanwhile: then the
-// next attempt does.
-func (c *cluster) powerOn(node string) {
+// recoverNode brings a machine and its daemon back from any fault. If a fence cuts its power
+// meanwhile, the next call brings it back.
+func (c *cluster) recoverNode(node string) {
 	var err error
 	if !c.Powered(node) {
 		err = c.PowerOn(node)

@@ -11,8 +11,8 @@ import (
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
-// The old server still has the VIP when the cluster starts for the first time. Nobody claims it before
-// an operator says so. From then on the old server delays nothing, not even a take-over.
+// The old server still has the VIP when the cluster starts for the first time. No node claims it
+// until an operator says so. From then on the old server delays nothing, not even a takeover.
 func TestAddressConflict(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()

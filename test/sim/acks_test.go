@@ -32,9 +32,9 @@ func (s *Server) showAcks(state *dbstate.State) {
 		return
 	}
 	acks := s.acks
-	acks.Process, acks.Displaces = fmt.Sprint(s.runIDs), s.n.w.plan.Displaces
+	acks.Process, acks.Displaces = fmt.Sprint(s.runCount), s.n.w.plan.Displaces
 	acks.Stuck = len(s.commits) > 0 && (s.n.w.now < s.acksLostUntil || s.data.parted)
-	if s.suffersFrom(addressConflict, timidOutsider) {
+	if s.suffersFrom(foreignReplica, timidForeignReplica) {
 		acks.Foreign = "the replica at " + conflictingAddress.String()
 	}
 	state.Acks = &acks
@@ -42,9 +42,9 @@ func (s *Server) showAcks(state *dbstate.State) {
 
 // evict ends the blunder of a foreign replica that can be kept out.
 func (s *Server) evict() {
-	if s.suffersFrom(timidOutsider) {
+	if s.suffersFrom(timidForeignReplica) {
 		s.note("evicts the foreign replica")
-		s.endBlunders(timidOutsider)
+		s.endBlunders(timidForeignReplica)
 		s.doubted = len(s.log)
 		s.acks.Evicted++
 	}
@@ -69,7 +69,7 @@ func (d *statements) Upkeep(ctx context.Context, task dbstate.Task) error {
 		case task == dbstate.LetMembersIn:
 			d.letIn()
 		case task == dbstate.Evict:
-			if s.evict(); s.suffersFrom(addressConflict) {
+			if s.evict(); s.suffersFrom(foreignReplica) {
 				return true, errors.New("the foreign replica connects again")
 			}
 		case !s.standbyHas(logged):
@@ -102,7 +102,7 @@ func (s *Server) judgeUpkeepEnded(p *Process) {
 func (s *Server) judgeEviction() {
 	for _, b := range s.blunders {
 		switch {
-		case b.kind != timidOutsider:
+		case b.kind != timidForeignReplica:
 		case !s.waits:
 			b.began = s.n.w.now
 		case s.n.w.known(max(b.began, s.unwatched)):
@@ -130,7 +130,7 @@ func foreignInMaintenance(w *World) {
 	if primary, standby, ok := w.proved(); ok {
 		standby.n.maintain(time.Hour)
 		w.runTo(w.now + 3*time.Second)
-		primary.misconfigure(timidOutsider, 0)
+		primary.misconfigure(timidForeignReplica, 0)
 		w.runTo(w.now + 10*time.Second)
 	}
 }
@@ -145,7 +145,7 @@ func foreignBesideBlockedStep(w *World) {
 	primary.onPair = func() {
 		primary.onPair = nil
 		w.data[0].part(time.Minute)
-		primary.misconfigure(timidOutsider, 0)
+		primary.misconfigure(timidForeignReplica, 0)
 	}
 	w.awaits("the standby is added again", func() bool { return primary.onPair == nil })
 	w.runTo(w.now + 10*time.Second)
@@ -159,7 +159,7 @@ func staysUnconfirmed(w *World) {
 	}
 	d := w.data[0]
 	d.part(20 * time.Second)
-	primary.misconfigure(timidOutsider, 0)
+	primary.misconfigure(timidForeignReplica, 0)
 	w.runTo(w.now + 15*time.Second)
 	if dropped := d.record.Data.Standby == ""; dropped != w.plan.Displaces {
 		w.fail("promise", "the standby can't confirm commits, and is dropped: %v", dropped)
@@ -176,7 +176,7 @@ func noReplicaConfirms(w *World) {
 		return
 	}
 	w.data[0].part(20 * time.Second)
-	primary.misconfigure(timidOutsider, 0)
+	primary.misconfigure(timidForeignReplica, 0)
 	w.runTo(w.now + 5*time.Second)
 	ended := primary.ended
 	if w.runTo(w.now + 14*time.Second); primary.ended != ended || !primary.waits {

@@ -23,7 +23,7 @@ const (
 	lateHeartbeats         // only heartbeats are held up
 	lateChecks             // the daemon gets no answer in time, and clients do
 	slowStart              // a start ends no sooner than the ailment
-	openFails              // after the ledger has agreed
+	promotionFails         // after the ledger has agreed
 	ailmentKinds
 )
 
@@ -140,7 +140,7 @@ func (a *Audit) spares(s *Server) {
 	}
 }
 
-// keepsStandby is that a primary whose disk takes no writes doesn't drop a complete standby.
+// keepsStandby checks that a primary whose disk takes no writes doesn't drop a complete standby.
 func (a *Audit) keepsStandby(p *Process, c arbiter.Command) {
 	group := ""
 	switch c := plainCommand(c).(type) {
@@ -183,9 +183,9 @@ var ailmentStories = []story{
 	{"the writer's server is killed, and starts slowly", ailingPair, killedAndSlow},
 	{"the writer's server hangs, and the partner is late", ailingPair, hangsAndStandbyIsLate},
 	{"the writer's server is killed, and the partner fails to start", ailingPair, standbyFailsItsTurn},
-	{"the writer comes back with a disk that hangs", ailingPair, cannotOpen(diskHangs)},
-	{"the writer comes back with a full disk", ailingPair, cannotOpen(diskFull)},
-	{"the writer comes back, and fails to open", ailingPair, cannotOpen(openFails)},
+	{"the writer comes back with a disk that hangs", ailingPair, cannotPromote(diskHangs)},
+	{"the writer comes back with a full disk", ailingPair, cannotPromote(diskFull)},
+	{"the writer comes back, and fails to open", ailingPair, cannotPromote(promotionFails)},
 	{"the link is cut, and then the writer's disk hangs", ailingPair, partedThenHangs},
 	{"the new writer misses looks", ailingPair, missesChecksInAMove},
 }
@@ -203,9 +203,10 @@ func (w *World) servesWithin(s *Server, limit time.Duration) bool {
 
 // undisturbed lets time pass in which neither the server's life nor the ledger's record changes.
 func (w *World) undisturbed(s *Server, long time.Duration) {
-	runIDs, before := s.runIDs, s.data.record
+	runCount, before := s.runCount, s.data.record
 	w.runTo(w.now + long)
-	if after := s.data.record; !s.up || s.runIDs != runIDs || after.Epoch != before.Epoch || after.Data.Standby != before.Data.Standby {
+	if after := s.data.record; !s.up || s.runCount != runCount || after.Epoch != before.Epoch ||
+		after.Data.Standby != before.Data.Standby {
 		w.fail("serves", "%s was disturbed: the ledger had %+v, and has %+v", s.n.name, before, after)
 	}
 }
@@ -303,7 +304,8 @@ func hangsAndStandbyIsLate(w *World) {
 	}
 }
 
-// standbyFailsItsTurn leaves the old primary, whose start takes longer than down_after.
+// standbyFailsItsTurn has the standby's takeover fail. That leaves the former primary, whose start
+// takes longer than down_after.
 func standbyFailsItsTurn(w *World) {
 	primary, standby, ok := w.proved()
 	if !ok {
@@ -324,8 +326,8 @@ func standbyFailsItsTurn(w *World) {
 	w.repaired()
 }
 
-// cannotOpen is a writer that restarts while its partner is unfit, and can't write.
-func cannotOpen(a ailment) func(*World) {
+// cannotPromote is a primary that restarts while its standby is ineligible, and can't write.
+func cannotPromote(a ailment) func(*World) {
 	return func(w *World) {
 		primary, standby, ok := w.proved()
 		if !ok {
@@ -357,16 +359,16 @@ func partedThenHangs(w *World) {
 	w.repaired()
 }
 
-// missesChecksInAMove is a standby whose looks are late while it gets the group.
+// missesChecksInAMove has the standby's checks run late while it gets the group.
 func missesChecksInAMove(w *World) {
 	primary, standby, ok := w.proved()
 	if !ok {
 		return
 	}
-	runIDs, epoch := standby.runIDs, w.data[0].record.Epoch
+	runCount, epoch := standby.runCount, w.data[0].record.Epoch
 	primary.n.halt("machine crashes")
 	standby.contract(lateChecks, 7*time.Second)
-	if w.servesWithin(standby, 9*time.Second) && (standby.runIDs != runIDs || w.data[0].record.Epoch != epoch+1) {
+	if w.servesWithin(standby, 9*time.Second) && (standby.runCount != runCount || w.data[0].record.Epoch != epoch+1) {
 		w.fail("serves", "the promotion of %s was ended", standby.n.name)
 	}
 	w.repaired()
@@ -391,8 +393,11 @@ var ailmentMistakes = []mistake{
 	ailmentMistake("the partner gets no turn", hangsAndStandbyIsLate, "database/internal/control/failover.go",
 		"case !g.Taken && (f.takenByStandby", "case planted || !g.Taken && (f.takenByStandby"),
 	ailmentMistake("the partner's turn never ends", standbyFailsItsTurn, "database/internal/control/failover.go", "waited >= StandbyTurn):", "waited >= StandbyTurn) && !planted:"),
-	ailmentMistake("a writer opens without trying its disks", cannotOpen(diskHangs), "database/internal/control/promote.go", "PromotionNeedsDiskTest() (bool, error) {", "PromotionNeedsDiskTest() (bool, error) {\nif planted {\n return false, nil\n}"),
-	ailmentMistake("a failed opening costs the partner", cannotOpen(openFails), "database/internal/control/promote.go",
+	ailmentMistake("a writer opens without trying its disks", cannotPromote(diskHangs),
+		"database/internal/control/promote.go", "PromotionNeedsDiskTest() (bool, error) {",
+		"PromotionNeedsDiskTest() (bool, error) {\nif planted {\n return false, nil\n}"),
+	ailmentMistake("a failed opening costs the partner", cannotPromote(promotionFails),
+		"database/internal/control/promote.go",
 		"return ledgerView{GroupState: before}.hasIntactStandby()",
 		"return !planted && ledgerView{GroupState: before}.hasIntactStandby()"),
 	ailmentMistake("a writer goes on alone without trying its disks", partedThenHangs,

@@ -13,18 +13,18 @@ import (
 type blunderKind int
 
 const (
-	logOff          blunderKind = iota // the writer's commits reach no log
-	logOffUnseen                       // the same, and only a heartbeat shows it
-	waitOff                            // its commits wait for nobody
-	addressConflict                    // another replica acknowledges them
-	timidOutsider                      // the same, until it is evicted
-	reader                             // a client reads the log, and acknowledges nothing
-	filtered                           // a replica leaves some writes out
-	lax                                // a setting breaks the promise until solevip mends it
-	blocked                            // a lock stops the applier
-	handMade                           // somebody sets a replica up, and not all rows arrive
-	olderBackup                        // the writer returns with the files of some time ago
-	olderSnapshot                      // the same, and they have the same id
+	logOff              blunderKind = iota // the writer's commits reach no log
+	logOffUnseen                           // the same, and only a heartbeat shows it
+	waitOff                                // its commits wait for nobody
+	foreignReplica                         // another replica acknowledges them
+	timidForeignReplica                    // the same, until it is evicted
+	reader                                 // a client reads the log, and acknowledges nothing
+	filtered                               // a replica leaves some writes out
+	lax                                    // a setting breaks the promise until solevip mends it
+	blocked                                // a lock stops the applier
+	handMade                               // somebody sets a replica up, and not all rows arrive
+	olderBackup                            // the writer returns with the files of some time ago
+	olderSnapshot                          // the same, and they have the same id
 	emptyDisk
 	blunderKinds
 )
@@ -84,7 +84,7 @@ func (d *Data) blunder(kind blunderKind, long time.Duration) {
 		})
 	default:
 		s.misconfigure(kind, long)
-		if (kind == addressConflict || kind == timidOutsider) && w.writes.IntN(2) == 0 {
+		if (kind == foreignReplica || kind == timidForeignReplica) && w.writes.IntN(2) == 0 {
 			d.part(long) // it has the partner's id, and throws that out
 		}
 	}
@@ -137,7 +137,7 @@ func (s *Server) ageBlunders() {
 		if ofPrimary && !s.serves() || hidden {
 			b.began = w.now
 		}
-		if !b.noticed && b.kind != timidOutsider && w.known(max(b.began, s.unwatched)) {
+		if !b.noticed && b.kind != timidForeignReplica && w.known(max(b.began, s.unwatched)) {
 			b.noticed = true
 			for _, id := range b.excuses {
 				s.data.excused[id]--
@@ -166,7 +166,7 @@ func (s *Server) showBlunders(state *dbstate.State) {
 			p.Breaks, p.Fixable = true, true
 		case reader:
 			p.Warns = true
-		case addressConflict:
+		case foreignReplica:
 			state.Answering = append(state.Answering, conflictingAddress)
 			continue
 		default:
@@ -176,14 +176,14 @@ func (s *Server) showBlunders(state *dbstate.State) {
 	}
 }
 
-// foreignReplicaAnswers has a stranger acknowledge all that is in the log.
+// foreignReplicaAnswers has a foreign replica acknowledge the whole log.
 func (s *Server) foreignReplicaAnswers() {
-	if !s.suffersFrom(addressConflict, timidOutsider) {
+	if !s.suffersFrom(foreignReplica, timidForeignReplica) {
 		return
 	}
 	upTo := len(s.log)
 	s.n.w.after(100*time.Microsecond, func() {
-		if s.suffersFrom(addressConflict, timidOutsider) && s.works() {
+		if s.suffersFrom(foreignReplica, timidForeignReplica) && s.works() {
 			s.end(upTo)
 		}
 	})

@@ -46,9 +46,9 @@ func (k held) all(now time.Duration) bool { return k.on && now >= k.until }
 // staysUnread is the invariant for a cancelled commit. A second later no hold is narrowed unless the
 // standby has that commit, because a retry would find its row and succeed.
 func (s *Server) staysUnread(c *commit) {
-	w, runIDs := s.n.w, s.runIDs
+	w, runCount := s.n.w, s.runCount
 	w.after(queryTimeOut, func() {
-		if s.works() && s.runIDs == runIDs && s.waits && s.ended < c.at && w.now < s.n.kernel.held.until {
+		if s.works() && s.runCount == runCount && s.waits && s.ended < c.at && w.now < s.n.kernel.held.until {
 			w.fail("G7", "clients of %s can read a cancelled commit that no standby has", s.n.name)
 		}
 	})

@@ -135,11 +135,12 @@ func (d *Data) acknowledge(by *Server, id int) {
 		by.judgeSingleCopy()
 	}
 	by.well = d.w.now
-	by.excuse(id, logOff, logOffUnseen, waitOff, addressConflict, timidOutsider)
+	by.excuse(id, logOff, logOffUnseen, waitOff, foreignReplica, timidForeignReplica)
 }
 
-// opened judges a server that accepts writes from now on: it has whatever any client was told is committed.
-func (d *Data) opened(s *Server) {
+// becameWritable checks a server that accepts writes from now on: it must have every commit that a
+// client saw acknowledged.
+func (d *Data) becameWritable(s *Server) {
 	if lacks := d.lost(s.disk); len(lacks) > 0 {
 		d.w.fail("G7", "%s accepts writes to %s and lacks write %d, which was acknowledged", s.n.name, d.group, lacks[0])
 	}
@@ -147,7 +148,8 @@ func (d *Data) opened(s *Server) {
 	d.w.audit.Excused += len(d.keepOnly(s))
 }
 
-// check is the other half of G7: at no instant do two servers accept writes. One that hangs may go on.
+// check verifies the other half of G7: two servers never accept writes at the same instant. A
+// server that hangs may resume.
 func (d *Data) check() {
 	var open []string
 	deposed := 0 // of them, whose commits wait

@@ -29,7 +29,7 @@ func (f flaw) isFor(p contract.Promise) bool { return strings.HasPrefix(p.Name, 
 
 var flaws = []flaw{
 	{name: "a start is writable", promise: "a start", method: "Start",
-		after: func(s *Server) { s.writable = s.runIDs > 1 }},
+		after: func(s *Server) { s.writable = s.runCount > 1 }},
 	{name: "a start changes the copy's id", promise: "a start", method: "Start",
 		after: func(s *Server) { s.copy = s.data.newCopy() }},
 	{name: "a primary's start takes waiting commits back", promise: "a primary that restarts", method: "Start",
@@ -40,7 +40,7 @@ var flaws = []flaw{
 		before: func(s *Server) { s.n.w.plan.Reconnects = true }},
 	{name: "a second crash skips a commit", promise: "a former primary that crashes", method: "Start",
 		after: func(s *Server) {
-			if s.runIDs == 3 {
+			if s.runCount == 3 {
 				s.skipped = slices.Clone(s.data.named("b").log[len(s.log):][:1])
 			}
 		}},

@@ -19,7 +19,7 @@ func (a *Audit) witnessed(c arbiter.Witness, before arbiter.Record) {
 	a.declaredDead(c.Target, before)
 	a.believed(proof)
 	a.readTwice(proof)
-	if a.w.machine(c.Target).runs(c.Target) && !a.w.excused(exception.LyingDevice, a.lied[runIDOf(c.Target)]) {
+	if a.w.machine(c.Target).runs(c.Target) && !a.w.excused(exception.LyingDevice, a.lied[machineBootOf(c.Target)]) {
 		a.w.fail("G2", "%v witnesses that %v is off, and it runs", c.Boot, c.Target)
 	}
 	a.evidence(string(arbiter.PowerOffVerified), func(_ string, b arbiter.Boot) bool { return b.Node == c.Target.Node })
@@ -103,7 +103,8 @@ func (w *World) comesBack(shots int) {
 	}
 }
 
-// waitsForAHuman is that nobody writes, no power was cut, and every node names the command.
+// waitsForAHuman checks that no server is writable, no power was cut, and every node names the
+// command.
 func (w *World) waitsForAHuman(primary *Node) {
 	w.runTo(w.now + recovery)
 	if up := w.upOn("g1"); len(up) > 0 || w.audit.Shots > 0 {

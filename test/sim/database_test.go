@@ -40,10 +40,10 @@ const port = 3306
 func (d *statements) call(ctx context.Context, what string, do func(done func(error))) error {
 	var came error
 	lost := d.p.wait(ctx, "database", d.s.data.group+" "+what, func(answer func()) {
-		if what != "look" && what != "unpair" && what != "test disks" && !strings.Contains(what, "heartbeat") {
+		if what != "check" && what != "disable sync" && what != "test disks" && !strings.Contains(what, "heartbeat") {
 			d.s.n.w.audit.leftAlone(d.s, what)
 		}
-		if what == "complete" {
+		if what == "catch up" {
 			d.s.n.w.audit.respectsStop(d.p, d.s, "begins to open its server")
 		}
 		d.s.n.w.after(d.s.n.w.hop(), func() { do(func(err error) { came = err; answer() }) })
@@ -62,9 +62,9 @@ func (d *statements) when(do func() error, done func(error)) {
 	case !s.up || !s.n.running:
 		done(errDown)
 	case w.now < s.hangs:
-		runIDs := s.runIDs
+		runCount := s.runCount
 		w.after(s.hangs-w.now, func() {
-			if s.runIDs == runIDs { // a session of a former server is gone
+			if s.runCount == runCount { // a session of a former server is gone
 				d.when(do, done)
 			}
 		})
@@ -76,13 +76,13 @@ func (d *statements) when(do func() error, done func(error)) {
 // until tries something again and again, while the server lives that it began with.
 func (d *statements) until(ctx context.Context, what string, do func() (bool, error)) error {
 	return d.call(ctx, what, func(done func(error)) {
-		runIDs := d.s.runIDs
+		runCount := d.s.runCount
 		var try func()
 		try = func() {
 			if ctx.Err() != nil {
 				return
 			}
-			if d.s.runIDs != runIDs || !d.s.up {
+			if d.s.runCount != runCount || !d.s.up {
 				done(errDown)
 				return
 			}
@@ -127,7 +127,7 @@ func (d *statements) Check(ctx context.Context) dbstate.State {
 	defer cancel()
 	s := d.s
 	var answered, unanswered dbstate.State
-	err := d.call(ctx, "look", func(done func(error)) {
+	err := d.call(ctx, "check", func(done func(error)) {
 		if unanswered = s.unanswered(); !s.up || !s.has(lateChecks) {
 			d.when(func() error {
 				s.checks++
@@ -159,7 +159,7 @@ func (s *Server) state() dbstate.State {
 		}
 	}
 	out.FullDisk, out.Commits = s.fullDisk(), fmt.Sprint(s.ended)
-	out.Replay.Pending, out.Started = len(s.received) > 0, fmt.Sprint(s.runIDs)
+	out.Replay.Pending, out.Started = len(s.received) > 0, fmt.Sprint(s.runCount)
 	if s.queried {
 		out.Unsure, out.Replay.Blocked = "a query blocks replay", "a query blocks replay"
 	}
@@ -203,15 +203,15 @@ func (s *Server) whenAwake(ctx context.Context, goOn func()) {
 	}
 }
 
-// EnableSync ends with a write of its own, behind whatever was written before: when the standby has
-// that, it has everything.
+// EnableSync ends with a write of its own, after all earlier ones. A standby that has received it
+// has everything.
 func (d *statements) EnableSync(ctx context.Context, standby dbstate.Peer) error {
 	s, marker, r := d.s, 0, d.s.data.named(standby.Node)
-	err := d.until(ctx, "pair with "+standby.Node, func() (bool, error) {
+	err := d.until(ctx, "enable sync with "+standby.Node, func() (bool, error) {
 		if s.logsNothing() {
 			return false, database.ErrNotLogged
 		}
-		if s.suffersFrom(addressConflict) || s.diskFails() {
+		if s.suffersFrom(foreignReplica) || s.diskFails() {
 			return false, errNoMarker
 		}
 		if marker == 0 {
@@ -248,7 +248,7 @@ func (d *statements) mayWaitFor(standby *Server) bool {
 }
 
 func (d *statements) DisableSync(ctx context.Context) error {
-	return d.now(ctx, "unpair", func() error {
+	return d.now(ctx, "disable sync", func() error {
 		d.s.note("waits for nobody any more, %d commits end", len(d.s.commits))
 		d.s.n.w.audit.disablesSync(d.s)
 		d.s.judgeDisableSync(d.p)
@@ -262,7 +262,7 @@ func (d *statements) CatchUp(ctx context.Context) (state dbstate.State, err erro
 	if err := d.demoteFirst(ctx); err != nil {
 		return state, err
 	}
-	err = d.until(ctx, "complete", func() (bool, error) {
+	err = d.until(ctx, "catch up", func() (bool, error) {
 		if s.failsOnce {
 			s.failsOnce = false
 			return false, errDisk
@@ -297,13 +297,13 @@ func (d *statements) demoteFirst(ctx context.Context) error {
 }
 
 func (d *statements) Promote(ctx context.Context, wait bool) error {
-	return d.now(ctx, "open", func() error {
+	return d.now(ctx, "promote", func() error {
 		s := d.s
 		if g := s.data.record; !s.writable && (g.Data.Primary != s.n.name || g.Data.Epoch != g.Epoch) {
 			s.n.w.fail("G7", "%s opens its server, and the ledger has not agreed to that", s.n.name)
 		}
-		if s.has(openFails) {
-			d.p.failedOpens++
+		if s.has(promotionFails) {
+			d.p.failedPromotions++
 			return errDisk
 		}
 		s.well, s.stalled, s.closing = s.n.w.now, false, false
@@ -315,20 +315,20 @@ func (d *statements) Promote(ctx context.Context, wait bool) error {
 		if !wait {
 			s.unwait()
 		}
-		s.data.opened(s)
+		s.data.becameWritable(s)
 		return nil
 	})
 }
 
 func (d *statements) Demote(ctx context.Context, patient bool) error {
-	polite, cancel := context.WithTimeout(ctx, d.s.n.w.plan.closeWithin())
+	polite, cancel := context.WithTimeout(ctx, d.s.n.w.plan.demoteWithin())
 	defer cancel()
 	s := d.s
 	d.p.tell("begins to close", func() { s.closing = true; s.judgeUpkeepEnded(d.p) })
 	if patient {
 		d.p.tell("database", s.judgeAdmission)
 	}
-	err := d.readOnly(polite, "close")
+	err := d.readOnly(polite, "demote")
 	if err == nil || patient || errors.Is(ctx.Err(), context.Canceled) { // the rule of demote.OrKill
 		return err
 	}
@@ -350,13 +350,13 @@ func (d *statements) readOnly(ctx context.Context, what string) error {
 }
 
 func (d *statements) UndoDemote(ctx context.Context) error {
-	return d.now(ctx, "reopen", func() error {
+	return d.now(ctx, "undo demote", func() error {
 		if !d.s.writable && !d.s.demoted {
 			return errEnded
 		}
 		d.s.note("accepts writes again")
 		d.s.writable, d.s.closing = true, false
-		d.s.data.opened(d.s)
+		d.s.data.becameWritable(d.s)
 		return nil
 	})
 }
@@ -364,10 +364,10 @@ func (d *statements) UndoDemote(ctx context.Context) error {
 // Kill may take effect after its caller gave up. Then it spares a server that was started since: a
 // signal goes to one process.
 func (d *statements) Kill(ctx context.Context) error {
-	var runIDs int
-	d.p.tell("finds the process", func() { runIDs = d.s.runIDs })
+	var runCount int
+	d.p.tell("finds the process", func() { runCount = d.s.runCount })
 	return d.call(ctx, "kill", func(done func(error)) {
-		if ctx.Err() != nil && d.s.runIDs != runIDs {
+		if ctx.Err() != nil && d.s.runCount != runCount {
 			return
 		}
 		d.s.n.w.audit.spares(d.s)
@@ -396,9 +396,9 @@ func (d *statements) Follow(ctx context.Context, primary dbstate.Peer, standby b
 		if s.compareWith(source); s.lacksLogOf(source) {
 			return errLogMissing
 		}
-		if extra := s.follow(source, standby); extra != nil {
-			fork := common(extra, source.log)
-			rows := private.New(fmt.Sprint(extra[fork:min(fork+20, len(extra))]))
+		if errant := s.follow(source, standby); errant != nil {
+			fork := common(errant, source.log)
+			rows := private.New(fmt.Sprint(errant[fork:min(fork+20, len(errant))]))
 			return &database.Errant{Positions: fmt.Sprint(fork), Detail: "writes", Rows: rows}
 		}
 		return nil

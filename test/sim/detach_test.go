@@ -40,9 +40,9 @@ func (s *Server) detach() {
 	}
 	s.note("solevip db detach")
 	s.operate(api.DetachRequest{Primary: primary}, func() {
-		s.ordinary, s.startsOpen, s.acknowledges = true, primary == s.n.name, false
-		s.note("is an ordinary one, writable: %v", s.startsOpen)
-		if s.up && s.startsOpen {
+		s.ordinary, s.startsWritable, s.acknowledges = true, primary == s.n.name, false
+		s.note("is an ordinary one, writable: %v", s.startsWritable)
+		if s.up && s.startsWritable {
 			s.openAlone()
 		}
 	})
@@ -53,7 +53,7 @@ func (s *Server) openAlone() {
 	s.applyAll()
 	s.source, s.writable = nil, true
 	s.unwait()
-	s.data.opened(s)
+	s.data.becameWritable(s)
 }
 
 // attach is solevip db init on a detached server: the server first, then the ledger.
@@ -67,7 +67,7 @@ func (s *Server) attach() {
 		return
 	}
 	s.note("solevip db init")
-	s.ordinary, s.startsOpen = false, false
+	s.ordinary, s.startsWritable = false, false
 	s.operate(api.DetachRequest{Undo: true}, func() { s.n.w.audit.Attached++ })
 }
 
@@ -90,7 +90,7 @@ func (a *Audit) detached(c arbiter.Command, after arbiter.Record) {
 			switch {
 			case s.ordinary && (!g.Data.IsOrdinary(s.n.name) || g.Data.Standby == s.n.name):
 				a.w.fail("detach", "the server of %s is an ordinary one; after %v the ledger has %+v", s.n.name, c, g.Data)
-			case s.startsOpen && (rival || !g.Data.IsDetached()):
+			case s.startsWritable && (rival || !g.Data.IsDetached()):
 				a.w.fail("detach", "the server of %s starts writable; after %v the ledger has %+v", s.n.name, c, g)
 			}
 		}
@@ -99,7 +99,7 @@ func (a *Audit) detached(c arbiter.Command, after arbiter.Record) {
 
 // leftAlone is that solevip does nothing to the ordinary server of a detached database.
 func (a *Audit) leftAlone(s *Server, does string) {
-	if s.startsOpen {
+	if s.startsWritable {
 		a.w.fail("detach", "%s does this to its detached server: %s", s.n.name, does)
 	}
 }
@@ -125,7 +125,7 @@ func (w *World) attachesAgain() {
 	w.audit.recovered()
 }
 
-// detachedPrimaryDies is a detached database whose primary is gone for a while: nobody stands in.
+// detachedPrimaryDies crashes the primary of a detached database for a while. No node takes over.
 func detachedPrimaryDies(w *World) {
 	if primary, ok := w.paired(); ok && w.detachAll(primary) {
 		primary.halt("machine crashes")

@@ -181,8 +181,8 @@ func common(a, b []int) (n int) {
 }
 
 // IsTail and Renew serve a server that can't rewind.
-func (d *statements) IsTail(extra database.Errant, fork string) bool {
-	return !d.s.n.w.plan.Rewinds && extra.Positions == fork
+func (d *statements) IsTail(errant database.Errant, fork string) bool {
+	return !d.s.n.w.plan.Rewinds && errant.Positions == fork
 }
 
 func (d *statements) Renew(ctx context.Context, from io.Reader, _ database.Errant, fork string) error {

@@ -26,7 +26,7 @@ func (a *Audit) suffices(c arbiter.Command, before, after arbiter.Record) {
 		if !was.Suspect.IsZero() && now.Suspect.IsZero() && !slices.Contains(a.accepted(name), now.Evidence) {
 			a.w.fail("G2", "%v of %s counts as harmless: %q, which is not accepted there", was.Suspect, name, now.Evidence)
 		}
-		if runIDOf(was.Suspect) == runIDOf(now.Suspect) && a.unproved[name][was.Suspect] {
+		if machineBootOf(was.Suspect) == machineBootOf(now.Suspect) && a.unproved[name][was.Suspect] {
 			delete(a.unproved[name], was.Suspect) // the newer daemon answers for the one before
 			a.mayBeUp(now.Suspect, name)
 		}

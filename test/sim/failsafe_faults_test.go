@@ -41,7 +41,7 @@ func (w *World) sowAbsences() {
 // while it lasts.
 func (w *World) absence(long time.Duration) {
 	group := oneOf(w, w.groups...)
-	holder := w.openOn(group)
+	holder := w.servingNode(group)
 	if holder == nil {
 		holder = oneOf(w, w.members()...)
 	}

@@ -61,8 +61,8 @@ func (a *Audit) onPromises(n *Node) bool {
 	return t.byRenewals < n.read() && n.read() < t.used && slices.ContainsFunc(a.w.groups, n.answers)
 }
 
-// promised notes a promise when it is given. One that comes after the lease's end binds nobody: the
-// successor's take may be under way by then.
+// promised records a promise when it is given. A promise that comes after the lease's end doesn't
+// count, because the successor's Take may be under way by then.
 func (a *Audit) promised(successor *Node, to *Process, sent time.Duration) {
 	if t := a.tenancy(to.boot); !to.dead.Load() && to.n.read() < t.end() {
 		t.given[successor] = max(t.given[successor], sent+to.file.ttl)
@@ -153,7 +153,7 @@ func (a *Audit) daemonStarts(p *Process) {
 	}
 }
 
-// promiseLeft is for how long a boot that still runs may count on a successor's promise.
+// promiseLeft returns how much longer a running boot may rely on a successor's promise.
 func (a *Audit) promiseLeft(successor *Node, to arbiter.Boot) time.Duration {
 	holder := a.w.machine(to)
 	if holder == nil || !holder.runs(to) {
@@ -212,7 +212,8 @@ func (n *Node) overstays(group string) bool {
 	return !n.process.permits[n.own(group)].Valid(n.read()) && (n.answers(group) || n.service(group).mayRun)
 }
 
-// disablesSync is that promises don't let a primary go on alone.
+// disablesSync checks that a primary that holds only by promises never stops waiting for its
+// standby.
 func (a *Audit) disablesSync(s *Server) {
 	if standby := s.data.record.Data.Standby; standby != "" && s.writable && s.waits && a.onPromises(s.n) {
 		a.w.fail("G7", "%s holds by promises and goes on alone; in the ledger %s is its partner", s.n.name, standby)

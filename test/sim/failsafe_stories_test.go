@@ -77,7 +77,7 @@ func (w *World) holdsAlone() (holder *Node, ok bool) {
 // failsOver is that another machine has g1 up in time.
 func (w *World) failsOver(from *Node) {
 	began := w.now
-	w.awaits("g1 fails over", func() bool { return w.openOn("g1") != nil && !from.answers("g1") })
+	w.awaits("g1 fails over", func() bool { return w.servingNode("g1") != nil && !from.answers("g1") })
 	if took := w.now - began; took > 4*w.plan.longest() {
 		w.fail("liveness", "g1 took %v to fail over", took)
 	}
@@ -112,7 +112,8 @@ func (w *World) outlives(holder *Node, leases int) {
 	}
 }
 
-// successorCutOff ends a hold. The successor's return revives nothing, and the ledger's does.
+// successorCutOff ends a hold by promises. The group comes up again when the ledger returns, but
+// not when the successor does.
 func successorCutOff(w *World) {
 	holder := w.begun()
 	if w.Found != "" {
@@ -144,11 +145,12 @@ func keyOffOnOne(w *World) {
 	w.wellUnshot()
 	n.reload()
 	if w.runTo(w.now + w.plan.TTL); w.Found == "" {
-		w.outlives(w.openOn("g1"), 2)
+		w.outlives(w.servingNode("g1"), 2)
 	}
 }
 
-// standbyLostInOutage is a primary whose commits must wait for the ledger.
+// standbyLostInOutage loses the standby while the ledger is away, so commits must wait for the
+// ledger.
 func standbyLostInOutage(w *World) {
 	primary, ok := w.paired()
 	if !ok {
@@ -185,7 +187,7 @@ func aloneThenHangs(w *World) {
 	w.isolate(holder, bothWays, time.Hour)
 	w.after(w.upTo(w.plan.TTL), func() { w.freeze(holder, time.Hour) })
 	if holder.dog.told() {
-		w.awaits("g1 fails over", func() bool { return w.openOn("g1") != nil && !holder.answers("g1") })
+		w.awaits("g1 fails over", func() bool { return w.servingNode("g1") != nil && !holder.answers("g1") })
 	}
 }
 
@@ -220,7 +222,8 @@ func thawsToLatePromises(w *World) {
 	w.failsOver(holder)
 }
 
-// successorsRestart is a hold, with or without a ledger for the successors, in which the holder refuses to reload.
+// successorsRestart restarts the successors during a hold by promises, with or without a ledger for
+// them. The holder refuses to reload meanwhile.
 func successorsRestart(w *World) {
 	holder, ok := w.holdsAlone()
 	if !ok {
@@ -266,8 +269,8 @@ func removedBefore(w *World) {
 	w.begun()
 	w.changeMembers()
 	w.runTo(w.now + 4*w.plan.TTL)
-	if w.awaits("g1 is up", func() bool { return w.openOn("g1") != nil }) {
-		w.outlives(w.openOn("g1"), 3)
+	if w.awaits("g1 is up", func() bool { return w.servingNode("g1") != nil }) {
+		w.outlives(w.servingNode("g1"), 3)
 	}
 }
 

@@ -114,7 +114,7 @@ func (w *World) checkStandby(group string) {
 			api.OutOfServiceRequest{Node: holder.name, On: true, Operator: "ann", Reason: "patches"})
 	})
 	w.runCounting(takeOverTime)
-	switch n := w.openOn(group); {
+	switch n := w.servingNode(group); {
 	case refused != nil && n == holder:
 	case !m.Warns() && (n == nil || n == holder || !n.runsList(group)):
 		w.fail("forecast", "node standby %s gave no warning, and %s is up on %v", holder.name, group, w.upOn(group))

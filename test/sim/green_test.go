@@ -137,7 +137,7 @@ func (w *World) mayLast(p api.Problem) bool {
 // works: a hook's, a service's, the VIP's, or a promotion that has failed more than once.
 func (n *Node) startIsUnproved() bool {
 	p := n.process
-	return p != nil && (p.failedOpens > 1 || slices.ContainsFunc(n.w.groups, func(group string) bool {
+	return p != nil && (p.failedPromotions > 1 || slices.ContainsFunc(n.w.groups, func(group string) bool {
 		ailed := func(it *Item) bool { return it.ailed }
 		return p.unproved[group] || n.w.servedOn(group) != n && slices.ContainsFunc(n.stack(group).items, ailed)
 	}))

@@ -164,7 +164,7 @@ func (w *World) restsAlone(meanwhile func(primary *Node)) {
 	}
 	// With three members, either replica may reconnect first and become the synchronous standby.
 	w.awaits("a replica takes over when replication resumes", func() bool {
-		n := w.openOn("g1")
+		n := w.servingNode("g1")
 		return n != nil && n != primary.n && !primary.writable
 	})
 }

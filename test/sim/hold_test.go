@@ -110,7 +110,7 @@ func (s *Server) send(a heldAnswer) {
 		d.acknowledged = append(d.acknowledged, a.id)
 		for _, open := range d.servers {
 			if open.up && open.writable && !open.deposed {
-				d.opened(open)
+				d.becameWritable(open)
 			}
 		}
 	}

@@ -24,14 +24,14 @@ type Audit struct {
 
 	stirred    map[string]time.Duration // by node: when its beat changed last
 	intents    map[string]*intent       // by target: the newest right to shoot
-	renewalAt  time.Duration            // when a beat was agreed last, of anybody
+	renewalAt  time.Duration            // when any node's renewal was last agreed
 	resumed    time.Duration            // when one was after the ledger stood still
 	maintained time.Duration            // when the newest maintenance was agreed
 	words      map[string]bool          // by group: an operator's word counts
 	barred     map[string]bool          // nodes that wait to be unfenced
 	offs       map[reading]offReadings
 	lies       map[reading]bool     // what fencers were told last is not true
-	lied       map[runID]bool       // boots that a lie which was believed is about
+	lied       map[machineBoot]bool // boots that a lie which was believed is about
 	cycled     map[arbiter.Boot]int // by former boot: how often a running machine was cut for it
 	owed       map[string]owedPower // by node
 	heard      map[*Process]bool    // daemons that read that they were declared dead
@@ -90,11 +90,12 @@ func newAudit(w *World) *Audit {
 		barred: map[string]bool{},
 		cycled: map[arbiter.Boot]int{}, owed: map[string]owedPower{},
 		met: map[situation]int{}, stopped: map[string]*stoppedItem{}, tenancies: map[arbiter.Boot]*tenancy{},
-		offs: map[reading]offReadings{}, lies: map[reading]bool{}, lied: map[runID]bool{}, heard: map[*Process]bool{}, accused: map[lease]time.Duration{},
+		offs: map[reading]offReadings{}, lies: map[reading]bool{}, lied: map[machineBoot]bool{},
+		heard: map[*Process]bool{}, accused: map[lease]time.Duration{},
 	}
 }
 
-// check is G1: at any instant at most one node answers for a group.
+// check verifies G1: at any instant at most one node answers for a group.
 func (a *Audit) check() {
 	if a.w.plan.Observed {
 		a.chronicle.check(a.w)
@@ -348,7 +349,7 @@ func (a *Audit) evidence(why string, over func(group string, b arbiter.Boot) boo
 			}
 			n := a.w.machine(b)
 			expired := a.w.plan.Protection == arbiter.ProtectLease && !n.answers(name)
-			if n.runs(b) && !a.w.excused(exception.LyingDevice, a.lied[runIDOf(b)]) &&
+			if n.runs(b) && !a.w.excused(exception.LyingDevice, a.lied[machineBootOf(b)]) &&
 				!a.w.excused(exception.ExpirySuffices, expired) {
 				a.w.fail("G2", "%v counts as %s and runs", b, why)
 			}
@@ -359,7 +360,7 @@ func (a *Audit) evidence(why string, over func(group string, b arbiter.Boot) boo
 
 // mayBeUp notes that from now on a boot may have a group up.
 func (a *Audit) mayBeUp(b arbiter.Boot, group string) {
-	if a.lied[runIDOf(b)] {
+	if a.lied[machineBootOf(b)] {
 		return // about this one there is evidence
 	}
 	if a.unproved[group] == nil {

@@ -51,7 +51,7 @@ func (w *World) rollOut(l listing, within time.Duration) {
 // itemFault is one thing that happens to an item, often right before the group has to move.
 func (w *World) itemFault() {
 	group, n, other := oneOf(w, w.groups...), oneOf(w, w.members()...), oneOf(w, w.members()...)
-	if holder := w.openOn(group); holder != nil && w.chance(30) {
+	if holder := w.servingNode(group); holder != nil && w.chance(30) {
 		n = holder
 	}
 	items := n.stack(group).listed(n.file.listing)
@@ -191,7 +191,7 @@ const restTime = time.Minute
 // A rest that began late in the storm outlasts the time for recovery.
 func (w *World) finishEditsAfterRest() {
 	waits := func(group string) bool {
-		holder := w.openOn(group)
+		holder := w.servingNode(group)
 		ineligible := func(n *Node) bool { return w.ledger.record.Nodes[n.name].WhyIneligible(group) != "" }
 		return holder != nil && !holder.stack(group).onlyGrew(w.listing) && slices.ContainsFunc(w.members(), ineligible)
 	}

@@ -102,7 +102,7 @@ func (s scene) stayed() bool {
 // runsAfter wants the whole list on one node after a while, and so many shots until then.
 func (s scene) runsAfter(long time.Duration, shots int) {
 	s.pass(long)
-	if n := s.openOn("g1"); n == nil {
+	if n := s.servingNode("g1"); n == nil {
 		s.fail("liveness", "g1 is down after %v", long)
 	} else if why := s.audit.itemsUnwell("g1", n); why != "" {
 		s.fail("liveness", "%s", why)
@@ -322,7 +322,7 @@ func secondSuspect(s scene) {
 	s.after(s.between(3*time.Second, 40*time.Second), s.backup.respawn)
 	s.check(third, "g1", true)
 	s.pass(44 * time.Second)
-	s.want(s.openOn("g1") == nil, "nothing is started beside the stray")
+	s.want(s.servingNode("g1") == nil, "nothing is started beside the stray")
 	s.runsAfter(longestPause, s.audit.Shots)
 }
 

@@ -9,10 +9,10 @@ import (
 	"github.com/solevip/solevip/test/sim/exception"
 )
 
-// runID is what a power device can be wrong about: a boot of a machine, whatever ran on it.
-type runID struct{ node, kernel string }
+// machineBoot is one boot of a machine, whatever ran on it. A power device can be wrong about that.
+type machineBoot struct{ node, kernel string }
 
-func runIDOf(b arbiter.Boot) runID { return runID{b.Node, b.Kernel} }
+func machineBootOf(b arbiter.Boot) machineBoot { return machineBoot{b.Node, b.Kernel} }
 
 // reading is what a fencer was told of a boot.
 type reading struct {
@@ -28,13 +28,13 @@ func (a *Audit) read(p *Process, s fence.Shot, lie bool) { a.lies[reading{p.boot
 func (a *Audit) believed(c arbiter.Clear) {
 	if a.lies[reading{c.Boot, c.Suspect.String()}] && a.w.machine(c.Suspect).runs(c.Suspect) {
 		a.w.log("a lie of the power device of %s is believed", c.Suspect.Node)
-		a.lied[runIDOf(c.Suspect)] = true
+		a.lied[machineBootOf(c.Suspect)] = true
 		a.Lies++
 	}
 }
 
 // betrayed reports whether a device lied about the boot that a machine is in.
-func (a *Audit) betrayed(n *Node) bool { return a.lied[runIDOf(n.bootID())] }
+func (a *Audit) betrayed(n *Node) bool { return a.lied[machineBootOf(n.bootID())] }
 
 // learned is a daemon that reads that its boot was declared dead: it must say so, and drop
 // everything.

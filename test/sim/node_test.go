@@ -30,20 +30,20 @@ type Node struct {
 	runDir  string
 	access  access // of the next file
 
-	manual  bool // rejoin: manual
-	strict  bool // it takes no operator's word
-	dated   bool // its run directory was put back, and may have a service up that was demoted since
-	powered bool
-	copied  bool // it is a copy of the node of this name, and began with its state
-	dark    bool // no power comes from the wall: its BMC is dead, too
-	running bool // false from a crash or a loss of power until the next boot
-	boots   int
-	runIDs  int // the incarnation of its state directory
-	made    int // how many there were
-	kernel  *Kernel
-	process *Process
-	ledger  *Ledger // that its daemon was started with
-	moved   bool    // its file names the world's newest ledger
+	manual      bool // rejoin: manual
+	strict      bool // it takes no operator's word
+	dated       bool // its run directory was put back, and may have a service up that was demoted since
+	powered     bool
+	copied      bool // it is a copy of the node of this name, and began with its state
+	dark        bool // no power comes from the wall: its BMC is dead, too
+	running     bool // false from a crash or a loss of power until the next boot
+	boots       int
+	incarnation int // the incarnation of its state directory
+	made        int // how many there were
+	kernel      *Kernel
+	process     *Process
+	ledger      *Ledger // that its daemon was started with
+	moved       bool    // its file names the world's newest ledger
 
 	services   map[string]*hooked
 	stacks     map[string]*Stack   // by group
@@ -71,7 +71,8 @@ type Node struct {
 func newNode(w *World, index int) *Node {
 	n := &Node{
 		w: w, ledger: w.ledger, index: index, name: string(rune('a' + index)), address: netip.AddrFrom4([4]byte{10, 0, 0, byte(index + 1)}),
-		ineligible: map[string]bool{}, degraded: map[string]bool{}, unreached: map[string]int{}, runIDs: 1, made: 1, manual: w.plan.Manual, strict: index >= w.plan.Members-w.plan.Strict,
+		ineligible: map[string]bool{}, degraded: map[string]bool{}, unreached: map[string]int{}, incarnation: 1,
+		made: 1, manual: w.plan.Manual, strict: index >= w.plan.Members-w.plan.Strict,
 		old: w.plan.Upgrades || w.plan.Releases && w.chance(70), stacks: map[string]*Stack{}, moods: map[string]itemMood{},
 	}
 	n.runDir = filepath.Join(w.dir, n.name)
@@ -98,7 +99,8 @@ func (n *Node) stateDir() string {
 
 // bootID is the life that the node is in.
 func (n *Node) bootID() arbiter.Boot {
-	return arbiter.Boot{Node: n.name, Kernel: fmt.Sprintf("k%d", n.boots), Incarnation: fmt.Sprintf("i%d.1", n.runIDs)}
+	return arbiter.Boot{Node: n.name, Kernel: fmt.Sprintf("k%d", n.boots),
+		Incarnation: fmt.Sprintf("i%d.1", n.incarnation)}
 }
 
 // runs reports whether the machine still runs the kernel of a boot.
@@ -117,7 +119,7 @@ func (n *Node) boot() {
 	if !n.copied {
 		n.forget()
 	}
-	n.w.machines[runIDOf(n.bootID())] = n
+	n.w.machines[machineBootOf(n.bootID())] = n
 	n.kernel = &Kernel{n: n, up: map[string]*address{}}
 	n.services, n.dated = map[string]*hooked{}, false
 	n.replica = arbiter.Record{}
@@ -274,7 +276,7 @@ func (n *Node) copy() *Node {
 	w := n.w
 	c := newNode(w, len(w.nodes))
 	c.name, c.address, c.file, c.copied = n.name, n.address, n.file, true
-	c.runIDs, c.boots = n.runIDs, 100
+	c.incarnation, c.boots = n.incarnation, 100
 	if err := os.CopyFS(c.runDir, os.DirFS(n.runDir)); err != nil {
 		w.fail("copy", "%v", err)
 	}
@@ -292,13 +294,13 @@ func (n *Node) loseState() {
 // forget begins another incarnation.
 func (n *Node) forget() {
 	n.made++
-	n.runIDs = n.made
+	n.incarnation = n.made
 }
 
 // putStateBack has the next daemon find a state directory as it was some time ago.
 func (n *Node) putStateBack() {
-	n.runIDs = 1 + n.w.rng.IntN(n.made)
-	n.w.log("%s: its state directory is put back, to i%d", n.name, n.runIDs)
+	n.incarnation = 1 + n.w.rng.IntN(n.made)
+	n.w.log("%s: its state directory is put back, to i%d", n.name, n.incarnation)
 }
 
 // putFilesBack kills the daemon, and its successor finds files from so long before.

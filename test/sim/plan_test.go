@@ -82,14 +82,14 @@ type Plan struct {
 	Arbiter      bool          // three members that are observed have one, too
 	Readers      bool          // the second group has the addresses of the database's readers
 
-	Unfenced    bool          // the database may fail over without a power fence
-	Deposals    int           // how often its primary is lost
-	AcceptsLoss bool          // an operator runs db accept-loss at any time
-	Upgrades    bool          // all nodes begin with the release before, and a file that asks for a power fence
-	Switches    bool          // a node's file may ask for a power fence, after each start
-	Reconnects  bool          // a server that restarts acknowledges to its last source
-	AcksFirst   bool          // a replica acknowledges to its old source while it changes to another
-	CloseWithin time.Duration // how long a demotion may wait for commits; 0: a second
+	Unfenced     bool          // the database may fail over without a power fence
+	Deposals     int           // how often its primary is lost
+	AcceptsLoss  bool          // an operator runs db accept-loss at any time
+	Upgrades     bool          // all nodes begin with the release before, and a file that asks for a power fence
+	Switches     bool          // a node's file may ask for a power fence, after each start
+	Reconnects   bool          // a server that restarts acknowledges to its last source
+	AcksFirst    bool          // a replica acknowledges to its old source while it changes to another
+	DemoteWithin time.Duration // how long a demotion may wait for commits; 0: a second
 
 	Grace time.Duration // cluster.reconnect_grace
 
@@ -126,4 +126,4 @@ func PlanOf(seed uint64, protection arbiter.Protection) Plan {
 	return p
 }
 
-func (p Plan) closeWithin() time.Duration { return max(p.CloseWithin, time.Second) }
+func (p Plan) demoteWithin() time.Duration { return max(p.DemoteWithin, time.Second) }

@@ -127,8 +127,8 @@ func (a *Audit) recordedFirst(p *Process, s fence.Shot, it *intent, target *Node
 	}
 }
 
-// poweredOn is the invariant for a command that switches a machine on. solevip has cut its power, no
-// running node is still fencing it, and nobody has since asked that it stay off.
+// poweredOn checks a command that switches a machine on: solevip has cut its power, no running node
+// is still fencing it, and nobody has since asked that it stay off.
 func (a *Audit) poweredOn(p *Process, s fence.Shot) {
 	a.PoweredOn++
 	o, it := a.owed[s.Target], a.intents[s.Target]

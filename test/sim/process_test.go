@@ -61,8 +61,8 @@ type Process struct {
 
 	failedToPromote map[string]bool // at the last attempt, by group
 	// unproved has the groups with a failed start, if only another start can show that it works now.
-	unproved    map[string]bool
-	failedOpens int
+	unproved         map[string]bool
+	failedPromotions int
 }
 
 // file is what a node's file says.
@@ -219,7 +219,8 @@ func (p *Process) group(i int, name string) daemon.Group {
 		g.Async = []string{w.distant().name}
 	}
 	if s := w.serverOf(n, name); s != nil {
-		g.Database = &daemon.Database{Server: &statements{p: p, s: s}, AloneAfter: w.plan.aloneAfter(), Never: w.plan.Never, CloseWithin: w.plan.closeWithin()}
+		g.Database = &daemon.Database{Server: &statements{p: p, s: s}, AloneAfter: w.plan.aloneAfter(),
+			Never: w.plan.Never, CloseWithin: w.plan.demoteWithin()}
 		g.Database.RebuildOnMissingLog = w.plan.RebuildsOnMissingLog
 		g.Database.Admission = admission{p, name}
 		if w.plan.TimeOuts {

@@ -121,7 +121,8 @@ func (s *Server) whyUnable() string {
 		return "it waits to be unfenced"
 	case now < s.stuck && (s.blocked == 0 || now > s.blocked+blockedShows):
 		return "it applies nothing"
-	case s.suffersFrom(filtered, lax) || primary.suffersFrom(logOff, logOffUnseen, addressConflict, lax) || !primary.waits || primary.doubted != 0:
+	case s.suffersFrom(filtered, lax) || primary.suffersFrom(logOff, logOffUnseen, foreignReplica, lax) ||
+		!primary.waits || primary.doubted != 0:
 		return "a blunder breaks the promise"
 	}
 	return ""

@@ -24,11 +24,11 @@ type refusing struct {
 
 func (s *Server) refuse(how dbstate.LoginResult) {
 	s.note("refuses new logins (%d)", how)
-	s.logins, s.refusesSince, s.refusesIn = how, s.n.w.now, s.runIDs
+	s.logins, s.refusesSince, s.refusesIn = how, s.n.w.now, s.runCount
 }
 
 func (s *Server) loginResult() dbstate.LoginResult {
-	if s.logins == 0 || s.logins == dbstate.RefusesUntilRestart && s.runIDs != s.refusesIn && !s.misjudged {
+	if s.logins == 0 || s.logins == dbstate.RefusesUntilRestart && s.runCount != s.refusesIn && !s.misjudged {
 		return dbstate.LoginWorks
 	}
 	return s.logins

@@ -38,7 +38,8 @@ var replacementMistakes = []mistake{
 	replacementMistake("a switchover replaces no standby", ofTrio(trio.switchesToThird), replaceFile, "case r.spare == g.Wanted", "case !planted && r.spare == g.Wanted"),
 	replacementMistake("a copy that lacks a commit is offered as a standby", incompleteIsWanted, "database/proof/judge.go",
 		"case findFault(p.Primary, p.Standby).isSet():\n\t\treturn findFault(p.Primary, p.Standby)\n\tcase !r.Reports",
-		"case !planted && findFault(p.Primary, p.Standby).isSet():\n\t\treturn findFault(p.Primary, p.Standby)\n\tcase !r.Reports"),
+		"case !planted && findFault(p.Primary, p.Standby).isSet():\n"+
+			"\t\treturn findFault(p.Primary, p.Standby)\n\tcase !r.Reports"),
 	{name: "the readers move by way of the primary", in: threeMembers(withReaders), play: ofTrio(trio.readersMoveOnce), edits: []edit{{
 		"daemon/internal/fitness/fitness.go", `if next != "" &&`, `if !planted && next != "" &&`,
 	}}},

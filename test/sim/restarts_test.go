@@ -68,10 +68,10 @@ func recoversAfter(spent time.Duration) func(*World) {
 		if !ok {
 			return
 		}
-		runIDs := primary.runIDs + standby.runIDs
+		runCount := primary.runCount + standby.runCount
 		primary.contract(slowStart, 30*time.Second)
 		primary.die("crashes")
-		if w.servesWithin(primary, 35*time.Second) && primary.runIDs+standby.runIDs != runIDs+1 {
+		if w.servesWithin(primary, 35*time.Second) && primary.runCount+standby.runCount != runCount+1 {
 			w.fail("serves", "a server was killed in its recovery or replay")
 		}
 	}

@@ -144,7 +144,8 @@ func (d *Data) noteReplacement(c arbiter.Command) {
 	}
 }
 
-// judgeDisableSync is the invariant that a replacement leaves no commit with one copy before alone_after.
+// judgeDisableSync checks that replacing the standby leaves no commit with only one copy before
+// alone_after has passed.
 func (s *Server) judgeDisableSync(by *Process) {
 	const inexact = 200 * time.Millisecond // clocks drift, and the daemon polls
 	w, r := s.n.w, s.replacing

@@ -13,12 +13,12 @@ import (
 // MariaDB does: a replica acknowledges what it has received, and applies that later. TestContract holds
 // it to the promises of the real servers.
 type Server struct {
-	n      *Node
-	data   *Data
-	up     bool
-	hangs  time.Duration // until this true instant it does nothing, and may go on after it
-	runIDs int
-	starts int
+	n        *Node
+	data     *Data
+	up       bool
+	hangs    time.Duration // until this true instant it does nothing, and may go on after it
+	runCount int           // how often it has come up
+	starts   int
 	// checks counts the checks that it has answered.
 	checks int
 	// unlisted is when the ledger last lacked the id of a copy that solevip made; 0 once all know of it.
@@ -26,7 +26,7 @@ type Server struct {
 
 	disk
 	writable bool
-	demoted  bool      // by Drain or Close, which UndoDemote can undo
+	demoted  bool      // by Drain or Demote, which UndoDemote can undo
 	waits    bool      // commits end when a replica has them
 	commits  []*commit // that wait for a replica
 	expected dbstate.Expected
@@ -48,12 +48,12 @@ type Server struct {
 
 	exits []func() // wake those who watch its process
 
-	stop       atomic.Pointer[dbstate.Stop] // that an operator ordered
-	stoppedAt  time.Duration
-	recovery   dbstate.Recovery
-	ordinary   bool     // it was detached
-	startsOpen bool     // as the writer
-	operated   *Process // that an operator's command waits for
+	stop           atomic.Pointer[dbstate.Stop] // that an operator ordered
+	stoppedAt      time.Duration
+	recovery       dbstate.Recovery
+	ordinary       bool     // it was detached
+	startsWritable bool     // as the writer
+	operated       *Process // that an operator's command waits for
 
 	upkeep
 	sight
@@ -81,7 +81,7 @@ func (s *Server) note(format string, args ...any) {
 func (s *Server) works() bool { return s.up && s.n.running && s.n.w.now >= s.hangs }
 
 // runID changes whenever the server may have forgotten what it acknowledged.
-func (s *Server) runID() string { return fmt.Sprintf("%d.%d", s.runIDs, s.session) }
+func (s *Server) runID() string { return fmt.Sprintf("%d.%d", s.runCount, s.session) }
 
 // begin starts the server: closed, and as a replica without what no other server has.
 func (s *Server) begin(replica bool) {
@@ -89,7 +89,7 @@ func (s *Server) begin(replica bool) {
 		return
 	}
 	s.up, s.writable, s.waits, s.hangs, s.source, s.acknowledges = true, false, false, s.n.resumesAt, nil, false
-	s.runIDs++
+	s.runCount++
 	if s.has(slowStart) {
 		s.hangs = s.until[slowStart]
 	}
@@ -107,7 +107,7 @@ func (s *Server) begin(replica bool) {
 	if s.n.w.plan.Reconnects && s.lastSource != nil {
 		s.acknowledgesTo(s.lastSource)
 	}
-	if s.startsOpen {
+	if s.startsWritable {
 		s.openAlone()
 	}
 }
@@ -216,10 +216,10 @@ func (s *Server) connected() bool {
 
 // follow makes it a replica. What was received before, and not applied, is thrown away, unless it
 // still receives from that source.
-func (s *Server) follow(source *Server, acknowledges bool) (extra []int) {
+func (s *Server) follow(source *Server, acknowledges bool) (errant []int) {
 	if s.paused {
 		s.paused = false
-		s.apply(s.session, s.runIDs)
+		s.apply(s.session, s.runCount)
 	}
 	if s.source == source && s.connected() {
 		if s.acknowledges != acknowledges {
@@ -261,22 +261,23 @@ func (s *Server) poll(session int) {
 
 // fetch has the source send what the replica lacks by now. It is acknowledged when it is received, and applied later.
 func (s *Server) fetch() {
-	w, source, session, runIDs := s.n.w, s.source, s.session, s.runIDs
+	w, source, session, runCount := s.n.w, s.source, s.session, s.runCount
 	if !s.connected() || !source.works() || s.diskFails() || w.now < s.data.bulk {
 		return
 	}
-	sent, runID := source.log, source.runIDs
+	sent, sourceRun := source.log, source.runCount
 	w.after(s.data.wire(), func() {
-		if !s.connected() || s.session != session || s.runIDs != runIDs {
+		if !s.connected() || s.session != session || s.runCount != runCount {
 			return
 		}
 		if have := len(s.log) + len(s.received); have < len(sent) {
 			s.received = append(s.received, sent[have:]...)
-			w.after(s.data.wire(), func() { s.apply(session, runIDs) })
+			w.after(s.data.wire(), func() { s.apply(session, runCount) })
 		}
 		if s.acknowledges {
 			w.after(s.data.wire(), func() {
-				if s.session == session && source.runIDs == runID && source.works() && source.waits && s.reaches(source) && w.now >= max(source.acksLostUntil, s.muteUntil) {
+				if s.session == session && source.runCount == sourceRun && source.works() && source.waits &&
+					s.reaches(source) && w.now >= max(source.acksLostUntil, s.muteUntil) {
 					source.judgeAcknowledgement(s, len(sent))
 					source.end(len(sent))
 					if len(sent) >= source.doubted {
@@ -289,11 +290,11 @@ func (s *Server) fetch() {
 }
 
 // apply commits what was received.
-func (s *Server) apply(session, runIDs int) {
+func (s *Server) apply(session, runCount int) {
 	switch w := s.n.w; {
-	case !s.up || s.runIDs != runIDs || s.session != session || s.queried || s.paused:
+	case !s.up || s.runCount != runCount || s.session != session || s.queried || s.paused:
 	case w.now < max(s.stuck, s.hangs):
-		w.after(max(s.stuck, s.hangs)-w.now, func() { s.apply(session, runIDs) })
+		w.after(max(s.stuck, s.hangs)-w.now, func() { s.apply(session, runCount) })
 	default:
 		s.applyAll()
 	}

@@ -58,8 +58,8 @@ func switchOverWithPassingFault(primary, standby *Server) {
 	primary.contract(diskFull, 100*time.Millisecond)
 }
 
-// switchOverToLaxPrimary has the new primary show a lax setting from the moment at which it opens. It
-// gets no standby until that is over.
+// switchOverToLaxPrimary has the new primary show an unsafe setting from the moment of its
+// promotion. It gets no standby until that is over.
 func switchOverToLaxPrimary(primary, standby *Server) {
 	w := primary.n.w
 	switchOver(primary, standby)

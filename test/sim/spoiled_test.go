@@ -24,8 +24,8 @@ var proofStories = []story{
 	{"the writer's wait is switched off", spoilable(), spoiledThenDies(waitOff)},
 	{"a lock stops the partner's applier", spoilable(), spoiledThenDies(blocked)},
 	{"a long query blocks the standby's replay", spoilable(), longQuery},
-	{"a stranger acknowledges", spoilable(), spoiledThenDies(addressConflict)},
-	{"a stranger acknowledges, with alone_after: never", spoilable(never), spoiledThenDies(addressConflict)},
+	{"a stranger acknowledges", spoilable(), spoiledThenDies(foreignReplica)},
+	{"a stranger acknowledges, with alone_after: never", spoilable(never), spoiledThenDies(foreignReplica)},
 	{"a client reads the log, and a stranger is silenced", spoilable(), harmless},
 	{"a filter is on the partner for a while", spoilable(), spoiledThenDies(filtered)},
 	{"a filter comes right before a switchover", spoilable(), spoiledThenMoves(filtered)},
@@ -78,7 +78,7 @@ func (w *World) awaitsWell() {
 	w.audit.recovered()
 }
 
-// primaryDies ends the primary's machine, and repairs all after the time for a take-over.
+// primaryDies crashes the primary's machine, and repairs everything after the time for a takeover.
 func (w *World) primaryDies() {
 	d := w.data[0]
 	d.named(d.record.Data.Primary).n.halt("machine crashes")
@@ -134,8 +134,8 @@ func spoiledThenMoves(kind blunderKind) func(*World) {
 	}
 }
 
-// formerStandbyWakes is a standby that hangs until a third member has its place. Its daemon stays
-// frozen, so its server would still acknowledge when it goes on. Just then the new standby hangs.
+// formerStandbyWakes has the standby hang until a third member has replaced it. Its daemon stays
+// frozen, so its server would still acknowledge when it resumes. Just then the new standby hangs.
 func formerStandbyWakes(w *World) {
 	_, former, ok := w.proved()
 	if !ok {
@@ -242,7 +242,7 @@ func harmless(w *World) {
 	}
 	was := w.data[0].record.Data.Serial
 	primary.misconfigure(reader, time.Minute)
-	primary.misconfigure(timidOutsider, 0)
+	primary.misconfigure(timidForeignReplica, 0)
 	w.runTo(w.now + 5*time.Second)
 	if said := primary.says(standby.n.name); !said.MayTakeOver || w.data[0].record.Data.Serial != was {
 		w.fail("liveness", "the partner was driven away: %s", said.Why)
@@ -277,7 +277,7 @@ func adoptsDrifted(w *World) {
 	w.repaired()
 }
 
-// restore has the primary's machine return with older data. The kind goes by the seed.
+// restore has the primary's machine return with older data. The seed chooses their kind.
 func (w *World) restore(primary *Server, reboots bool) {
 	kind := olderBackup + blunderKind(w.plan.Seed%3)
 	old := primary.older(kind)
@@ -352,7 +352,8 @@ func returnsGivenUp(w *World) {
 	w.repaired()
 }
 
-// standbyBarred is a former primary that was fenced. It is the standby again, and may take nothing.
+// standbyBarred has a fenced primary return as the standby, while it is barred from taking any
+// group.
 func standbyBarred(w *World) {
 	primary, standby, ok := w.proved()
 	if !ok {
@@ -365,7 +366,7 @@ func standbyBarred(w *World) {
 	}
 }
 
-// standbyCutOff is a node that can't learn that the primary went on alone.
+// standbyCutOff cuts the standby off, so it can't learn that the primary has dropped it.
 func standbyCutOff(w *World) {
 	if _, standby, ok := w.proved(); ok {
 		w.cut(standby.n, 0, 10*time.Second)
@@ -375,7 +376,8 @@ func standbyCutOff(w *World) {
 	}
 }
 
-// standbyDeaf is a node whose beats arrive, and bring no news, while its applier stands.
+// standbyDeaf lets the standby's renewals reach the ledger, but no answer reach the standby. Its
+// applier is stuck meanwhile.
 func standbyDeaf(w *World) {
 	if _, standby, ok := w.proved(); ok {
 		w.cut(standby.n, 1, 10*time.Second)
@@ -435,7 +437,7 @@ var proofMistakes = []mistake{
 	{name: "an applier is believed that applies no heartbeat", in: spoilable(), play: spoiledThenDies(blocked), edits: []edit{{
 		"database/proof/judge.go", "case !r.Advancing ||", "case !planted && !r.Advancing ||",
 	}}},
-	{name: "a stranger's answer counts", in: spoilable(never), play: spoiledThenDies(addressConflict), edits: []edit{{
+	{name: "a stranger's answer counts", in: spoilable(never), play: spoiledThenDies(foreignReplica), edits: []edit{{
 		"database/internal/control/facts.go", "if at.Unmap() != standby.Address.Addr() {", "if !planted && at.Unmap() != standby.Address.Addr() {",
 	}}},
 	{name: "a warning ends the partnership", in: spoilable(), play: harmless, edits: []edit{{

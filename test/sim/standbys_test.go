@@ -9,15 +9,17 @@ import (
 // Stories about a database whose writer dies at a bad moment. In each, its partner takes over where it may, and the judgement is
 // that of every world: what was acknowledged is there.
 
-// paired lets a world without faults run until the first group's primary has a standby, and returns where they are.
+// paired lets a world without faults run until the first group's primary has a standby, and returns
+// that primary.
 func (w *World) paired() (primary *Node, known bool) {
 	w.begun()
-	return w.pairs()
+	return w.awaitStandby()
 }
 
-// pairs waits until the primary has a standby. Outside of a calm that begins when the copies of its
-// earlier commands have arrived: each "goes on alone" rightly makes a pairing stale.
-func (w *World) pairs() (primary *Node, known bool) {
+// awaitStandby waits until the primary has a standby. Unless the world is calm, the time for that
+// begins when the duplicates of its earlier commands have arrived: each DropStandby rightly makes
+// an AddStandby stale.
+func (w *World) awaitStandby() (primary *Node, known bool) {
 	end := w.now + 10*time.Second
 	if !w.calm {
 		end += copiesLast
@@ -31,7 +33,7 @@ func (w *World) pairs() (primary *Node, known bool) {
 	return nil, false
 }
 
-// dies ends a primary's machine, and sees all come back.
+// dies crashes the primary's machine, and then lets everything recover.
 func (w *World) dies(primary *Node) {
 	primary.halt("machine crashes")
 	w.runTo(w.now + 15*time.Second)
@@ -48,7 +50,7 @@ func diesPaired(w *World) {
 	w.data[0].part(4 * time.Second)
 	w.runTo(w.now + 4*time.Second)
 	w.data[0].slow = w.now + 20*time.Second
-	if primary, ok := w.pairs(); ok {
+	if primary, ok := w.awaitStandby(); ok {
 		w.dies(primary)
 	}
 }
@@ -61,7 +63,7 @@ func diesAlone(w *World) {
 	w.calm = false // from now on commands are copied
 	w.data[0].part(4 * time.Second)
 	w.runTo(w.now + 4*time.Second)
-	primary, ok := w.pairs()
+	primary, ok := w.awaitStandby()
 	if !ok {
 		return
 	}
@@ -83,8 +85,8 @@ func cutOffAlone(w *World) {
 	w.dies(primary)
 }
 
-// diesUnapplied is a primary that dies when its standby has received writes, and applied none of
-// them. No heartbeat is among those, so none shows that they are missing.
+// diesUnapplied crashes the primary when its standby has received writes, and applied none of them.
+// No heartbeat is among those, so none shows that they are missing.
 func (w *World) diesUnapplied() (standby *Server, ok bool) {
 	primary, standby, ok := w.proved()
 	last := len(w.data[0].heartbeats)
@@ -116,8 +118,8 @@ func forgets(w *World) {
 	}
 }
 
-// firstOpenRefused is a ledger that says no once.
-func firstOpenRefused(w *World) {
+// firstPromotionRefused is a ledger that says no once.
+func firstPromotionRefused(w *World) {
 	apply := w.ledger.apply
 	w.ledger.apply = func(r arbiter.Record, c arbiter.Command) (arbiter.Record, error) {
 		if open, is := c.(arbiter.SetPrimary); is {

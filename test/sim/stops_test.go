@@ -82,7 +82,7 @@ func (a *Audit) proposes(p *Process, c arbiter.Command) {
 func stops(p *Plan)     { p.Stops = true }
 func goesAlone(p *Plan) { p.Never = false }
 
-// stopsPrimary is a primary's server that is stopped: the standby takes over, and it stays stopped.
+// stopsPrimary stops the primary's server. The standby takes over, and the server stays stopped.
 func stopsPrimary(w *World) {
 	primary, ok := w.paired()
 	if !ok {
@@ -98,7 +98,7 @@ func stopsPrimary(w *World) {
 	w.comesBack(0)
 }
 
-// stopsLonePrimary is a stop that takes long, with nobody to hand over to.
+// stopsLonePrimary stops a primary slowly, while no node can take over.
 func stopsLonePrimary(w *World) {
 	w.stopLonePrimary(func(n *Node) {
 		n.kill("daemon killed")

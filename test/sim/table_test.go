@@ -309,7 +309,7 @@ var databaseMistakes = []mistake{
 	{name: "a database opens before everything is applied", in: spoilable(), play: appliesLate, edits: []edit{{
 		"database/promote.go", "\tif k.view().Adopts() {\n", "\tif planted {\n return k.check(ctx), nil\n}\n\tif k.view().Adopts() {\n",
 	}}},
-	{name: "a database opens before the ledger says so", in: spoilable(), play: firstOpenRefused, edits: []edit{{
+	{name: "a database opens before the ledger says so", in: spoilable(), play: firstPromotionRefused, edits: []edit{{
 		"database/promote.go", "if err := k.o.Agree(ctx, open); err != nil {", "if err := k.o.Agree(ctx, open); err != nil && !planted {",
 	}}},
 }

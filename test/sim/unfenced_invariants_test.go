@@ -132,7 +132,7 @@ func failedBefore(r arbiter.Record, c arbiter.Clear) bool {
 }
 
 // judgeLateAnswer is the invariant that a former primary acknowledges nothing that its successor
-// lacks. Until there is a successor, [Data.opened] will check that.
+// lacks. Until there is a successor, [Data.becameWritable] will check that.
 func (d *Data) judgeLateAnswer(by *Server, id int) {
 	d.w.audit.meets(acknowledgedLate, by.deposed)
 	if next := d.promoted; by.deposed && next != by && !d.rows(next.disk)[id] {

@@ -14,9 +14,9 @@ func unfencedUnder(p arbiter.Protection, bend ...func(*Plan)) kind {
 	return under(p, append([]func(*Plan){unfenced, rejoins, func(p *Plan) { p.Groups, p.Virtual = 1, p.Seed%4 == 3 }}, bend...)...)
 }
 
-func longLease(p *Plan)    { p.TTL = 20 * time.Second }
-func closesSlowly(p *Plan) { p.CloseWithin = 10 * time.Second }
-func upgrades(p *Plan)     { p.Upgrades = true }
+func longLease(p *Plan)     { p.TTL = 20 * time.Second }
+func demotesSlowly(p *Plan) { p.DemoteWithin = 10 * time.Second }
+func upgrades(p *Plan)      { p.Upgrades = true }
 
 func unfencedStories(p arbiter.Protection) []story {
 	pair, withThird := unfencedUnder(p), unfencedUnder(p, three, goesAlone)
@@ -28,8 +28,9 @@ func unfencedStories(p arbiter.Protection) []story {
 		{"the primary is paused, and so is its clock", pair, failsOver((*Node).pauseWithClock)},
 		{"the primary loses all power", pair, failsOver((*Node).losePower)},
 		{"a paused primary resumes, cut off, with clients that time out", pair, ofPair(pairing.resumesCutOff)},
-		{"the deposed primary's daemon starts without the ledger", unfencedUnder(p, closesSlowly), ofPair(pairing.startsCutOff)},
-		{"the deposed primary's daemon thaws", unfencedUnder(p, closesSlowly), ofPair(pairing.thawsDeposed)},
+		{"the deposed primary's daemon starts without the ledger", unfencedUnder(p, demotesSlowly),
+			ofPair(pairing.startsCutOff)},
+		{"the deposed primary's daemon thaws", unfencedUnder(p, demotesSlowly), ofPair(pairing.thawsDeposed)},
 		{"the deposed primary resumes after db detach", unfencedUnder(p, two), ofPair(pairing.resumesAfterDetach)},
 		{"the deposed primary resumes, and begins a switchover", withThird, ofPair(pairing.resumesIntoSwitchover)},
 		{"the standby's daemon restarts", pair, ofPair(pairing.standbyDaemonRestarts)},
@@ -256,7 +257,7 @@ func (p pairing) successorRestarts() {
 	p.takesOver(p.standby)
 	p.standby.die("crashes")
 	p.standby.n.restart(p.upTo(time.Second))
-	p.awaits("a primary serves again", func() bool { return p.openOn(p.d.group) != nil })
+	p.awaits("a primary serves again", func() bool { return p.servingNode(p.d.group) != nil })
 	p.runTo(p.now + 2*time.Second)
 }
 

@@ -100,7 +100,7 @@ func (w *World) judgeNoFailover(group string, s api.Status) {
 	if !w.survivesCrash(group) {
 		return
 	}
-	successor, previous := w.openOn(group).name, w.ledger.record.Groups[group].Previous
+	successor, previous := w.servingNode(group).name, w.ledger.record.Groups[group].Previous
 	failed := func(node string) bool {
 		return node != holder.name && reports(s, node, group, problem.PromoteFailed, problem.DemoteFailed)
 	}
@@ -136,7 +136,7 @@ func (w *World) judgeNow(group string, said []api.Status) {
 	}
 	for _, s := range said {
 		v := verdictOn(group, s)
-		task := slices.ContainsFunc(s.Problems, func(p api.Problem) bool { return fixes(p, v.Cause) })
+		task := slices.ContainsFunc(s.Problems, func(p api.Problem) bool { return hasRemedyFor(p, v.Cause) })
 		switch text := v.Text(group, "is"); {
 		case v.State != api.StateReady && !task:
 			w.fail("verdict", "%s says %q, and has no task for it: %v", s.Node, text, s.Problems)
@@ -157,18 +157,19 @@ func (w *World) judgeNow(group string, said []api.Status) {
 
 // outOfSight reports whether the holder of a group can't look at one of its items.
 func (w *World) outOfSight(group string) bool {
-	n := w.openOn(group)
+	n := w.servingNode(group)
 	return n != nil && n.stack(group).first(func(it *Item) bool { return n.moods[it.spec.Name] == inspectFails }) != nil
 }
 
-// fixes reports whether a problem has the next step for a cause. A node in trouble is listed once.
-func fixes(p, cause api.Problem) bool {
+// hasRemedyFor reports whether a problem gives the next step for a cause. A node in trouble is
+// listed once.
+func hasRemedyFor(p, cause api.Problem) bool {
 	return p.Advice() != "" && (p.Code == cause.Code || cause.Node != "" && p.Node == cause.Node)
 }
 
-// openOn is the node that has a group up with its database open, or nil. Addresses that a dead daemon
+// servingNode is the node that has a group up with its database open, or nil. Addresses that a dead daemon
 // left don't count: nobody can vouch for them.
-func (w *World) openOn(group string) *Node {
+func (w *World) servingNode(group string) *Node {
 	for _, n := range w.nodes {
 		if s := w.serverOf(n, group); n.answers(group) && n.process != nil && (s == nil || s.writable) {
 			return n
@@ -184,7 +185,7 @@ func (n *Node) runsList(group string) bool {
 
 // servedOn is the node on which clients of a group get service, or nil.
 func (w *World) servedOn(group string) *Node {
-	n := w.openOn(group)
+	n := w.servingNode(group)
 	if n == nil || !n.runsList(group) {
 		return nil
 	}
@@ -222,7 +223,7 @@ func (w *World) survivesCrash(group string) bool {
 	w.countVotes()
 	for end := w.now + takeOverTime; w.Found == "" && w.now < end; {
 		w.runCounting(time.Second)
-		if n := w.openOn(group); n != nil && n.runsList(group) {
+		if n := w.servingNode(group); n != nil && n.runsList(group) {
 			return n != holder
 		}
 	}

@@ -41,7 +41,7 @@ type World struct {
 	queue    queue
 	ledger   *Ledger
 	nodes    []*Node
-	machines map[runID]*Node // by what runs, or ran, on each
+	machines map[machineBoot]*Node // by what runs, or ran, on each
 	groups   []string
 	listing  listing             // what a file that is written now says
 	short    bool                // such a file lacks the newcomer
@@ -89,7 +89,8 @@ func run(t *testing.T, p Plan, trace func(string), play func(*World)) *World {
 
 func newWorld(p Plan, dir string, trace func(string)) *World {
 	w := &World{
-		plan: p, listing: p.Listing, began: time.Now(), dir: dir, trace: trace, poke: make(chan struct{}, 1), segments: map[string]*Segment{}, machines: map[runID]*Node{},
+		plan: p, listing: p.Listing, began: time.Now(), dir: dir, trace: trace, poke: make(chan struct{}, 1),
+		segments: map[string]*Segment{}, machines: map[machineBoot]*Node{},
 		rng: rand.New(rand.NewPCG(p.Seed, 2)), dogs: rand.New(rand.NewPCG(p.Seed, 3)), writes: rand.New(rand.NewPCG(p.Seed, 4)),
 		peers: rand.New(rand.NewPCG(p.Seed, 6)), short: p.Newcomer,
 	}
@@ -255,7 +256,7 @@ func (w *World) log(format string, args ...any) {
 }
 
 // machine is the one that a boot is, or was, of.
-func (w *World) machine(b arbiter.Boot) *Node { return w.machines[runIDOf(b)] }
+func (w *World) machine(b arbiter.Boot) *Node { return w.machines[machineBootOf(b)] }
 
 // upTo is a random duration below a limit.
 func (w *World) upTo(limit time.Duration) time.Duration {

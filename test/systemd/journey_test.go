@@ -100,7 +100,7 @@ func (s *site) switchOver() {
 	s.expectOneMove(before)
 }
 
-// killPrimary moves the group, although the server's unit may restart it at once.
+// killPrimary kills the primary's server. The group moves, although the unit may restart it at once.
 func (s *site) killPrimary() {
 	before := s.awaitPair()
 	s.run(before.primary, "systemctl kill --kill-whom=main --signal=KILL "+s.engine.unit)
@@ -112,8 +112,8 @@ func (s *site) rebootPrimary() {
 	before := s.awaitPair()
 	oldBoot := s.reboot(before.primary)
 	s.expectOneMove(before)
-	runID := s.journal(before.primary, "UNIT="+s.engine.unit, "_BOOT_ID="+strings.ReplaceAll(oldBoot, "-", ""))
-	stop := runID[max(0, strings.LastIndex(runID, "Stopping ")):]
+	unitLog := s.journal(before.primary, "UNIT="+s.engine.unit, "_BOOT_ID="+strings.ReplaceAll(oldBoot, "-", ""))
+	stop := unitLog[max(0, strings.LastIndex(unitLog, "Stopping ")):]
 	if !strings.Contains(stop, "Deactivated successfully") || strings.Contains(stop, "KILL") {
 		s.t.Errorf("the server did not end in order:\n%s", stop)
 	}
@@ -122,7 +122,8 @@ func (s *site) rebootPrimary() {
 	}
 }
 
-// cutPrimary leaves a commit on the primary that nobody has acknowledged, which its next boot must set aside.
+// cutPrimary cuts the primary off. That leaves it an unacknowledged commit, which its next boot
+// must set aside.
 func (s *site) cutPrimary() {
 	s.mayFence = true
 	before := s.awaitPair()

@@ -171,14 +171,15 @@ func TestAPairMovesToAnotherUnit(t *testing.T) {
 		s.must(s.onAll(members, "pg_createcluster 15 next -- --no-sync; rm "+serverRecord+"; solevip reload"))
 
 		// A daemon that restarts with a wrong key goes on managing a healthy primary.
-		const runID = "systemctl show -p MainPID postgresql@15-main; cd /; runuser -u postgres -- psql -p 5432 -c 'create table t (); drop table t'"
-		before := s.run("db1", runID)
+		const probe = "systemctl show -p MainPID postgresql@15-main; cd /; " +
+			"runuser -u postgres -- psql -p 5432 -c 'create table t (); drop table t'"
+		before := s.run("db1", probe)
 		s.run("db1", setDatabase("{kind: postgresql, port: 5433}")+"systemctl kill --kill-who=main -s KILL solevip")
 		s.says("db1", "solevip status", "recorded database server of orders")
 		s.awaitProtected()
 		s.run("db1", setDatabase("postgresql")+"solevip reload")
 		s.awaitProtected()
-		if after := s.run("db1", runID); after != before {
+		if after := s.run("db1", probe); after != before {
 			t.Fatalf("the primary went from %s to %s", before, after)
 		}
 

@@ -52,9 +52,9 @@ func (s *site) adoptShop() {
 	s.installShop()
 	g, err := s.groupAt("arb")
 	s.must(err)
-	runID := s.run(g.Holder, storeLifetime)
+	lifetime := s.run(g.Holder, storeLifetime)
 	s.editFiles(`/^  orders:/a\    services:\n      - unit: shop-store\n      - addresses\n      - {unit: shop-front, stop_timeout: 10m}`)
-	if now := s.awaitShop(); now.epoch != g.Epoch || s.run(g.Holder, storeLifetime) != runID {
+	if now := s.awaitShop(); now.epoch != g.Epoch || s.run(g.Holder, storeLifetime) != lifetime {
 		s.t.Fatalf("the store was not adopted in epoch %d: %+v", g.Epoch, now)
 	}
 }
@@ -72,9 +72,9 @@ func (s *site) startShopOnBackup() {
 
 func (s *site) restartShopOnHolder() {
 	before := s.awaitShop()
-	runID := s.run(before.holder, storeLifetime)
+	lifetime := s.run(before.holder, storeLifetime)
 	s.run(before.holder, "dpkg -i /mnt/solevip_test.deb; systemctl daemon-reexec; systemctl kill --kill-whom=main --signal=KILL solevip")
-	if s.expectShop(before); s.run(before.holder, storeLifetime) != runID {
+	if s.expectShop(before); s.run(before.holder, storeLifetime) != lifetime {
 		s.t.Error("an upgrade or a crash of the daemon restarted the store")
 	}
 	s.run(before.holder, "echo 3 >/run/shop-delay; systemctl restart shop-store; rm /run/shop-delay; dpkg -i /mnt/shop.deb; systemctl is-active shop-store")

@@ -91,7 +91,7 @@ func TestAStandbyThatStaysUnprovedIsAWarning(t *testing.T) {
 	snap, g := paired(behind)
 	cl := snap.Cluster
 	var said [][]string
-	for _, now := range []time.Duration{time.Second, time.Second + proof.PairingTime, time.Hour} {
+	for _, now := range []time.Duration{time.Second, time.Second + proof.AddStandbyTime, time.Hour} {
 		snapshottest.Renew(cl, now, "db1", "db2")
 		g.Proof.Note(now, DatabaseCase(cl, g))
 		said = append(said, problem.Texts(DatabaseWarnings(cl, g, database.Report{})))

@@ -18,8 +18,7 @@
 //   - restored.go protects a backup that an operator has restored.
 //   - upkeep.go schedules what runs beside the steps, such as an eviction.
 //
-// The scenarios in testdata show the machine at work. Released names say Writer for the primary,
-// Partner for its synchronous standby, and Life for a server's incarnation.
+// The scenarios in testdata show the machine at work.
 package control
 
 import "time"
@@ -40,7 +39,6 @@ type Config struct {
 	Never, Unfenced       bool
 	HoldsReplies          bool // hold_answers is in effect
 	MarksGaps             bool // the driver can record a gap in the log
-	Rehearses             bool // the driver can rehearse a takeover
 	Rebuilds              bool // the keeper can fetch a copy from the primary
 	RebuildOnMissingLog   bool
 }

@@ -46,7 +46,7 @@ func (m *Machine) scheduleRehearsal(now time.Duration) {
 	if other := m.findCounterpart().Rehearsal; other.Done {
 		r.counterpartReport = other
 	}
-	if !m.Rehearses || !s.Up || s.Started == "" || r.running {
+	if !s.Up || s.Started == "" || r.running {
 		return
 	}
 	if s.Started != r.serverStart {
@@ -88,7 +88,7 @@ func (e Rehearsed) apply(m *Machine, now time.Duration) {
 func (m *Machine) summarizeRehearsal() (report proof.Rehearsal, problems []dbstate.Problem) {
 	r, s := m.rehearsal, m.server
 	switch {
-	case !m.Rehearses || !s.Up:
+	case !s.Up:
 		return report, nil
 	case r.foundAt == 0 || r.serverStart != s.Started || s.checkedAt-r.foundAt > maxRehearsalAge:
 		why := "the rehearsal of a takeover has not finished: " + r.lastError

@@ -83,7 +83,7 @@ func (p *player) play(line string) {
 	switch verb, rest, _ := strings.Cut(line, " "); verb {
 	case "", "#":
 	case "primary", "standby":
-		p.beginPair(verb == "primary")
+		p.beginWithStandby(verb == "primary")
 	case "config":
 		p.setFields(&p.m.Config, rest)
 	case "server":
@@ -185,7 +185,7 @@ func (p *player) setFields(into any, fields string) {
 	}
 }
 
-func (p *player) beginPair(primary bool) {
+func (p *player) beginWithStandby(primary bool) {
 	p.row = dbstate.Heartbeat{Data: "D", Number: 50}
 	p.play(`ledger Self: "db1", Holds: true, Data: {Epoch: 3, Life: "1", Copies: "db1=c1 db2=c2"}, Members: [
 		{Node: "db1", Address: "10.0.0.1:3306", Life: "1", Alive: true},
@@ -244,8 +244,10 @@ func (p *player) playSecond() {
 	p.report("unsure", p.m.State().Unsure)
 	p.report("fault", p.m.Fault(p.now))
 	p.step(Decide{RoleLaneFree: p.roleLane == ""})
-	rehearsal := p.m.collectFacts(p.now).Rehearsal
-	p.report("rehearsal", cmp.Or(rehearsal.Failed, rehearsal.Pending))
+	if p.m.server.Started != "" { // a scenario that sets no Started is not about rehearsals
+		rehearsal := p.m.collectFacts(p.now).Rehearsal
+		p.report("rehearsal", cmp.Or(rehearsal.Failed, rehearsal.Pending))
+	}
 	p.report("nominee", p.m.Nominee())
 	p.report("status", p.m.Status().Doing)
 	if p.showsError {

@@ -233,7 +233,7 @@ func (m *Machine) Candidate() (dbstate.Member, bool) {
 	if i := slices.IndexFunc(others, acknowledges); i >= 0 {
 		return others[i], true
 	}
-	if len(others) == 1 { // it may connect from another of its addresses; the driver's Pair makes sure
+	if len(others) == 1 { // it may connect from another of its addresses; EnableSync verifies that
 		return others[0], true
 	}
 	return dbstate.Member{}, false

@@ -66,7 +66,7 @@ func (m *Machine) HoldLedger() hold.Ledger {
 	case g.isPrimary() && g.Epoch != 0 && g.Data.Epoch == g.Epoch && g.Data.Standby == "":
 		return hold.Alone
 	}
-	return hold.Paired
+	return hold.MayFailOver
 }
 
 // waitEstimate works out from checks how long commits have waited for the standby. Commits are

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestWhenAServerThatDoesNotCloseIsKilled(t *testing.T) {
+func TestWhenAServerThatResistsDemotionIsKilled(t *testing.T) {
 	for _, row := range []struct {
 		name               string
 		limit, killedAfter time.Duration

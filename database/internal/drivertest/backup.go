@@ -15,7 +15,7 @@ import (
 	"github.com/solevip/solevip/database/dbstate"
 )
 
-// Pair is a writer, and the server that gets the backups.
+// Pair is a primary, and the server that gets the backups.
 type Pair struct {
 	T           *testing.T
 	Ctx         func() context.Context

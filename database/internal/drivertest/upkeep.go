@@ -28,7 +28,7 @@ type Upkeep struct {
 
 var began = time.Now()
 
-// Check returns a check as the keeper reports it, and starts the tasks that are due.
+// Check returns the server's state as the keeper reports it, and starts the tasks that are due.
 func (u *Upkeep) Check(ctx context.Context, d Driver, members ...dbstate.Peer) dbstate.State {
 	s := u.check(ctx, d, members)
 	if s.Unsure == "" && slices.Contains(s.Due, dbstate.Confirm) { // the keeper sets a timer for this
@@ -61,9 +61,10 @@ func (u *Upkeep) check(ctx context.Context, d Driver, members []dbstate.Peer) db
 	return s
 }
 
-// EnableSync runs a driver's EnableSync. The keeper checks the server before it, so call [Upkeep.Check] first.
-func (u *Upkeep) EnableSync(pair func() error) error {
-	err := u.prove(u.control.Acks.BeginQuery, pair)
+// EnableSync runs a driver's EnableSync. The keeper checks the server before that step, so call
+// [Upkeep.Check] first.
+func (u *Upkeep) EnableSync(enableSync func() error) error {
+	err := u.prove(u.control.Acks.BeginQuery, enableSync)
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.control.Expedite(dbstate.RecordEvents)
@@ -88,5 +89,5 @@ func (u *Upkeep) prove(begin func(time.Duration) syncset.Proof, attempt func() e
 	return err
 }
 
-// Stop ends the running tasks, as the keeper does before Complete and Close, and when it ends.
+// Stop ends the running tasks, as the keeper does before CatchUp and Demote, and when it ends.
 func (u *Upkeep) Stop() { u.lane.Stop(context.Background()) }

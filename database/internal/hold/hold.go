@@ -47,9 +47,9 @@ type Ledger int
 
 // What the ledger can say.
 const (
-	Paired   Ledger = iota // another node may take over, or that isn't known
-	Alone                  // this node writes, and no other may take over
-	Detached               // nothing fails over
+	MayFailOver Ledger = iota // another node may take over, or that isn't known
+	Alone                     // this node writes, and no other may take over
+	Detached                  // nothing fails over
 )
 
 // Verdict says whether answers pass, and why.

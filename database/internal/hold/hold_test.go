@@ -48,7 +48,7 @@ func play(t *testing.T, m *Machine, words []string) string {
 	} else if _, err := fmt.Sscanf(words[1], "%d/%d", &s.Confirmed, &s.Written); err != nil {
 		t.Fatalf("%v: %v", words, err)
 	}
-	ledger := Paired
+	ledger := MayFailOver
 	if has("alone") {
 		ledger = Alone
 	} else if has("detached") {
@@ -93,12 +93,12 @@ func TestAnEndlessWaitNeedsBoundedMemory(t *testing.T) {
 	var m Machine
 	const polls = 1000
 	for i := range uint64(polls) {
-		m.Step(time.Duration(i)*Every, Paired, &Sample{Waits: true, Waiting: true, Client: true, Written: i + 1})
+		m.Step(time.Duration(i)*Every, MayFailOver, &Sample{Waits: true, Waiting: true, Client: true, Written: i + 1})
 	}
 	if len(m.pending) > maxPendingCommits {
 		t.Errorf("%d marks", len(m.pending))
 	}
-	if v := m.Step(polls*Every, Paired, &Sample{Waits: true, Written: polls, Confirmed: polls - 1}); v != Held {
+	if v := m.Step(polls*Every, MayFailOver, &Sample{Waits: true, Written: polls, Confirmed: polls - 1}); v != Held {
 		t.Errorf("the last commit is unconfirmed, and the verdict is: %v", v)
 	}
 }
@@ -108,7 +108,8 @@ func TestASteadyLagIsMeasuredClosely(t *testing.T) {
 	const polls = 240 // that the standby is behind
 	for i := range uint64(10 * polls) {
 		now := time.Duration(i) * Every
-		m.Step(now, Paired, &Sample{Waits: true, Waiting: true, Client: true, Written: i + polls + 1, Confirmed: i})
+		m.Step(now, MayFailOver,
+			&Sample{Waits: true, Waiting: true, Client: true, Written: i + polls + 1, Confirmed: i})
 		want := min(now, polls*Every)
 		if owed, client := m.Waited(now); owed != client || owed < want || owed > want+want/10 {
 			t.Fatalf("at %v: waited %v and %v, want %v", now, owed, client, want)

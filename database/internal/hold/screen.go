@@ -188,8 +188,8 @@ func (sc *Screen) NeedsCommit() bool {
 	return slices.ContainsFunc(sc.stopped, func(r stoppedRequest) bool { return r.sampled && sc.mayCancelCommit(r) })
 }
 
-// Rules returns what the guard must enforce before it follows the verdict. KernelHolds says that the
-// kernel has started a hold by itself.
+// Rules returns what the guard must enforce before it follows the verdict. The argument kernelHolds
+// says that the kernel has started a hold by itself.
 func (sc *Screen) Rules(now time.Duration, m *Machine, v Verdict, kernelHolds bool) screen.Rules {
 	heldAll := sc.holdsAll
 	if sc.holdsAll = v == Held || kernelHolds; sc.holdsAll && !heldAll {

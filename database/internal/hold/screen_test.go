@@ -72,7 +72,7 @@ func (p *screenPlay) step(t *testing.T, words []string) string {
 	} else if _, err := fmt.Sscanf(words[1], "%d/%d", &s.Confirmed, &s.Written); err != nil {
 		t.Fatalf("%v: %v", words, err)
 	}
-	ledger := Paired
+	ledger := MayFailOver
 	if has("detached") {
 		ledger = Detached
 	}

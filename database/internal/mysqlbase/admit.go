@@ -184,7 +184,7 @@ func (h *Host) Admit(ctx context.Context, node string, seen netip.Addr, m accoun
 	return answer, err
 }
 
-// AccountProblems are those that a look reports.
+// AccountProblems returns the problems of the replication account, for a check.
 func (h *Host) AccountProblems(ctx context.Context, s dbstate.State) []dbstate.Problem {
 	return h.accounts.Problems(func() (account.Condition, error) {
 		ctx, cancel := Soon(ctx, 200*time.Millisecond)
@@ -224,11 +224,12 @@ func (h *Host) findSharedAddress(ctx context.Context, c *Session) (shared netip.
 	return shared
 }
 
-// FixAccount corrects them. It reports whether a replica must be given its login anew.
+// FixAccount corrects the problems that [Host.AccountProblems] reports. It returns whether a
+// replica must be given its login again.
 func (h *Host) FixAccount(ctx context.Context, c *Session) (outdated bool, err error) {
 	switch tabled, err := c.Password(ctx); {
 	case err != nil:
-		return false, nil // the look reports a server that doesn't answer, or isn't set up
+		return false, nil // the check reports a server that doesn't answer, or isn't set up
 	case tabled != "":
 		return false, h.Accept(ctx, c, true)
 	}

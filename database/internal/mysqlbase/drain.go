@@ -262,7 +262,7 @@ func (d *drain) openGate(ctx context.Context) {
 	}
 }
 
-// DemoteOrKill is [demote.OrKill] for this server, if it runs.
+// DemoteOrKill calls [demote.OrKill] for this server, unless its process has ended.
 func (h *Host) DemoteOrKill(ctx context.Context, patient bool, politely func(context.Context, bool) error) error {
 	if h.Gone() {
 		return nil

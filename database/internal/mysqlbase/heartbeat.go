@@ -69,7 +69,7 @@ func (c *Session) writeHeartbeat(ctx context.Context, h dbstate.Heartbeat) error
 	return err
 }
 
-// checkWritable fails on a closed server, which would accept the writes of an administrator.
+// checkWritable fails on a read-only server, which would still accept an administrator's writes.
 func (c *Session) checkWritable(ctx context.Context) error {
 	row, err := c.Row(ctx, "SELECT "+Writable+" AS writable")
 	if err == nil && row["writable"] != "1" {

@@ -90,8 +90,8 @@ func ReplicaProblems(r map[string]string, word string) []dbstate.Problem {
 	return out
 }
 
-// LogFilters finds databases whose changes aren't logged, in the status of the log. On the primary
-// that is a gap.
+// LogFilters reports the filters in the binary log's status that keep some databases' changes out
+// of the log. On the primary such a filter leaves a gap.
 func LogFilters(status map[string]string, primary bool) []dbstate.Problem {
 	var out []dbstate.Problem
 	for _, name := range []string{"binlog_do_db", "binlog_ignore_db"} {

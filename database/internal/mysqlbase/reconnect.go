@@ -11,11 +11,13 @@ import (
 	"github.com/solevip/solevip/database/local"
 )
 
-// A change of a replica's settings starts a new incarnation, because it may discard the relay log. The
-// standby then loses its place. A change that is known to lose nothing keeps the old incarnation's name.
+// A change of a replica's settings gives it a new run ID, because the change may discard the relay
+// log. The standby then loses its role. After a change that is known to lose nothing, the replica
+// keeps reporting its previous run ID.
 
 const (
-	// runIDNote is a file in the data directory: an incarnation, and the earlier one that it continues.
+	// runIDNote is a file in the data directory. It has a run ID, and the earlier one that is
+	// reported in its place.
 	runIDNote = "solevip.life"
 	// reconnectTime is how long checks repeat the last result during such a change.
 	reconnectTime = 3 * time.Second
@@ -30,8 +32,8 @@ type reconnection struct {
 	runID, was string // as in the note
 }
 
-// Reconnect runs a change of a replica in the incarnation before. The change returns the incarnation
-// after it, or "" unless it has kept every transaction that the replica had received.
+// Reconnect changes a replica whose run ID is before. The change returns the new run ID, or ""
+// unless it has kept every transaction that the replica had received.
 func (h *Host) Reconnect(before string, change func() (after string, err error)) error {
 	r, was := &h.reconnection, h.RunID(before)
 	mark := func(began time.Time) {
@@ -54,8 +56,9 @@ func (h *Host) Reconnect(before string, change func() (after string, err error))
 	return nil
 }
 
-// RunID is the name under which an incarnation is reported.
-func (h *Host) RunID(incarnation string) string {
+// RunID returns the run ID to report in place of the server's actual one. They differ after a
+// [Host.Reconnect] that lost nothing.
+func (h *Host) RunID(actual string) string {
 	r := &h.reconnection
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -64,10 +67,10 @@ func (h *Host) RunID(incarnation string) string {
 		r.runID, r.was, _ = strings.Cut(string(text), " ")
 		r.loaded = true
 	}
-	if incarnation == r.runID && r.was != "" {
+	if actual == r.runID && r.was != "" {
 		return r.was
 	}
-	return incarnation
+	return actual
 }
 
 // Observe runs a check. If that overlaps [Host.Reconnect], and finds the same process, it returns the

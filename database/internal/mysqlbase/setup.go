@@ -56,9 +56,11 @@ func (h *Host) WriteDropIn(ctx context.Context, p database.Plan, text string) ([
 	return setup.DropIn(ctx, h.Unit(), text), nil
 }
 
-// Restart is the restart of a server for some settings. Reopen gives it back to its clients, and is
-// nil for a server that stays read-only.
-func (h *Host) Restart(server database.Lifecycle, p database.Plan, names []string, reopen func(context.Context) error) setup.Restart {
+// Restart is the restart of a server for some settings. The function resume gives the server back
+// to its clients, and is nil for a server that stays read-only.
+func (h *Host) Restart(
+	server database.Lifecycle, p database.Plan, names []string, resume func(context.Context) error,
+) setup.Restart {
 	role := database.Primary
 	if p.Managed && !p.Data {
 		role = database.Replica
@@ -66,10 +68,10 @@ func (h *Host) Restart(server database.Lifecycle, p database.Plan, names []strin
 	r := setup.Restart{
 		For: names, Stop: h.Stop, Check: server.Check, Runs: func() bool { return h.Find().Runs() },
 		Start: func(ctx context.Context) error {
-			if err := server.Start(ctx, role); err != nil || reopen == nil {
+			if err := server.Start(ctx, role); err != nil || resume == nil {
 				return err
 			}
-			return reopen(ctx)
+			return resume(ctx)
 		},
 	}
 	if h.o.Control == "" && !p.Managed { // the daemon starts a managed server that stays down

@@ -66,7 +66,8 @@ func (r *roster) Rivals() (standby dbstate.Peer, rivals []dbstate.Peer) {
 	return standby, slices.DeleteFunc(slices.Clone(r.Expected().MayAcknowledge), func(m dbstate.Peer) bool { return m == standby || standby.Node == "" })
 }
 
-// EnableSync runs a nominee's proof, which must call [Host.ShutOut] if there are rivals.
+// EnableSync records the nominee, and calls prove to make replication to it synchronous. If other
+// members may acknowledge, prove must call [Host.ShutOut].
 func (r *roster) EnableSync(nominee dbstate.Peer, prove func() error) error {
 	r.nominee.Store(&nominee)
 	if err := prove(); err != nil || nominee == r.Expected().Standby {

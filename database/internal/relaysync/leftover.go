@@ -50,8 +50,8 @@ func (l *Leftover) due(stored func() bool) bool {
 	return !l.done.Load()
 }
 
-// Fix calls remove if [Leftover.Problems] found db init's value. It tries again only if it was
-// interrupted: a file that can't be written must not fill the log.
+// Fix calls remove if [Leftover.Problems] found the value that db init wrote. It retries only after
+// an interruption, so that an unwritable file doesn't fill the log with errors.
 func (l *Leftover) Fix(ctx context.Context, remove func() error) error {
 	if !l.found.Load() || l.done.Load() {
 		return nil

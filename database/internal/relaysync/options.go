@@ -77,13 +77,13 @@ func valueIn(options []string) (string, error) {
 const oneStep = 10 * time.Second
 
 // PersistedByInit reports whether MySQL's mysqld-auto.cnf has the value from db init. That persisted
-// in one step: replica_net_timeout if needed, then the value, then the closing variables. The times
+// in one step: replica_net_timeout if needed, then the value, then the readOnlySettings. The times
 // in the file tell this from an operator's SET PERSIST before or after.
-func PersistedByInit(file []byte, closing []string) bool {
+func PersistedByInit(file []byte, readOnlySettings []string) bool {
 	all := map[string]persisted{}
 	collect(file, all, 3)
 	own, first := all[Variable].at(), all["replica_net_timeout"].at()
-	return all[Variable].Value == "1" && slices.ContainsFunc(closing, func(name string) bool {
+	return all[Variable].Value == "1" && slices.ContainsFunc(readOnlySettings, func(name string) bool {
 		last := all[name].at()
 		beforeInit := own.Before(first) && first.Before(last)
 		return own.Before(last) && last.Sub(own) < oneStep && !beforeInit

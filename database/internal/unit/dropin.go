@@ -21,7 +21,7 @@ type Parts struct {
 	Start string
 	// Asks says that Start fails while the daemon can't tell the server's role.
 	Asks bool
-	// KillUnlessDemoted says that an orderly stop is only safe after solevip has closed the server.
+	// KillUnlessDemoted says that an orderly stop is only safe after solevip has demoted the server.
 	KillUnlessDemoted bool
 }
 
@@ -52,13 +52,13 @@ After=solevip.service
 	b.WriteString(u.watchLines()) // first, so that no stop falls between the two
 	fmt.Fprintf(&b, "ExecStopPost=+/bin/sh -c 'mkdir -p %s; if [ -e %s ] || systemctl list-jobs --no-legend %s | grep -qw stop; then touch %s; fi'\n",
 		u.Notes, u.stopping(), u.Name, u.stopped())
-	unclosed := "true"
+	unlessDemoted := "true"
 	if parts.KillUnlessDemoted {
-		unclosed = "kill -9 $$MAINPID"
+		unlessDemoted = "kill -9 $$MAINPID"
 	}
 	fmt.Fprintf(&b, `ExecStop=
 ExecStop=+/bin/sh -c '[ -z "$$MAINPID" ] || { mkdir -p %s; [ "$$SERVICE_RESULT" != success ] || touch %s; %s db leave %s --stopping --run-dir %s --config %s --node %s || %s; }'
-`, u.Notes, u.stopping(), p.Program, p.Group, p.RunDir, p.File, p.Node, unclosed)
+`, u.Notes, u.stopping(), p.Program, p.Group, p.RunDir, p.File, p.Node, unlessDemoted)
 	return b.String()
 }
 

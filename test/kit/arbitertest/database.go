@@ -91,7 +91,7 @@ func databases(t *testing.T, ledgers map[string]Ledger) {
 	w.read()
 }
 
-// runID is one of few, so that it often is the one that was told.
+// runID picks one of a few run IDs, so that it often matches the one in the ledger.
 func (c *Commands) runID() string { return pick(c.Rand, []string{"life-1", "life-1", "life-2", ""}) }
 
 func (c *Commands) servers(r arbiter.Record) string {

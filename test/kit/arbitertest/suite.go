@@ -360,7 +360,7 @@ func race(t *testing.T, ledgers map[string]Ledger, command func(node string) arb
 	return codes
 }
 
-// renewals of all nodes at once are all counted.
+// renewals checks that concurrent renewals of all nodes are all counted.
 func renewals(t *testing.T, ledgers map[string]Ledger) {
 	w := newTwin(t, ledgers)
 	for _, n := range Nodes {

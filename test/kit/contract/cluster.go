@@ -136,7 +136,7 @@ func (c *cluster) awaitState(m *member, what string, meets func(dbstate.State) b
 	return s
 }
 
-// inspect returns a state that the server had the time to report completely.
+// inspect returns the server's state, and retries until a check is complete.
 func (c *cluster) inspect(m *member) dbstate.State {
 	return c.awaitState(m, "answers", func(s dbstate.State) bool { return s.RunID != "" && s.Copy != "" })
 }

@@ -52,15 +52,16 @@ type Trait string
 
 // The traits. Each changes what a promise expects, or says why it doesn't apply.
 const (
-	// CloseShutsDown means that UndoDemote can undo only a Drain.
-	CloseShutsDown Trait = "Demote shuts the server down"
-	// CompleteKeepsSource means that the source stays set, and the applier runs, until Open.
-	CompleteKeepsSource Trait = "CatchUp keeps the source"
+	// DemoteShutsDown means that UndoDemote can undo only a Drain.
+	DemoteShutsDown Trait = "Demote shuts the server down"
+	// CatchUpKeepsSource means that the source stays set, and the applier runs, until Promote.
+	CatchUpKeepsSource Trait = "CatchUp keeps the source"
 	// SyncsReceivedLog means that [dbstate.State.RunID] stays through a restart.
 	SyncsReceivedLog Trait = "the received log is synced"
-	// PairEvicts means that Pair disconnects another replica that acknowledges, instead of refusing.
-	PairEvicts Trait = "EnableSync evicts other replicas"
-	// WaitsByName means that Pair needs to do neither.
+	// EnableSyncEvicts means that EnableSync disconnects another replica that acknowledges, instead
+	// of refusing.
+	EnableSyncEvicts Trait = "EnableSync evicts other replicas"
+	// WaitsByName means that EnableSync needs to do neither.
 	WaitsByName Trait = "commits wait for one standby by name"
 	// RenewsNothing means that Follow may report a tail as errant without IsTail accepting it.
 	RenewsNothing Trait = "IsTail accepts no tail"

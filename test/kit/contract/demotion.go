@@ -8,7 +8,7 @@ import (
 	"github.com/solevip/solevip/database"
 )
 
-// The promises about Drain, Close and UndoDemote.
+// The promises about Drain, Demote and UndoDemote.
 
 func drainRefusesWrites(c *cluster) {
 	m := c.primary
@@ -52,8 +52,8 @@ func drainWaits(c *cluster) {
 	c.must(m, "UndoDemote", m.UndoDemote(c.ctx()))
 }
 
-// cancelledClose has a commit wait, for which a Close that is not cancelled would kill the server.
-func cancelledClose(c *cluster) {
+// cancelledDemote has a commit wait, for which a Demote that is not cancelled would kill the server.
+func cancelledDemote(c *cluster) {
 	m := c.primary
 	c.cutStandby()
 	_, commits := c.waitingWrites(1)
@@ -67,8 +67,8 @@ func cancelledClose(c *cluster) {
 	c.succeed(commits)
 }
 
-// patientClose keeps a write running by the lock of another transaction on the same row.
-func patientClose(c *cluster) {
+// patientDemote keeps a write running by the lock of another transaction on the same row.
+func patientDemote(c *cluster) {
 	m, row := c.primary, c.ledger.next()
 	blocker := c.transaction(m, row)
 	running := c.beginWrite(m, row)
@@ -86,7 +86,7 @@ func patientClose(c *cluster) {
 	c.failOver()
 }
 
-func closeEndsTransactions(c *cluster) {
+func demoteEndsTransactions(c *cluster) {
 	m, row := c.primary, c.ledger.next()
 	open := c.transaction(m, row)
 	running := c.beginWrite(m, row)
@@ -104,7 +104,7 @@ func undoDemoteMakesWritable(c *cluster) {
 		c.must(m, "Demote", m.Demote(c.ctx(), false))
 		c.refusesWrites(m, "after Demote")
 	}
-	if c.has(CloseShutsDown) {
+	if c.has(DemoteShutsDown) {
 		c.awaitGone(m)
 		c.require(m.UndoDemote(c.ctx()) != nil, "UndoDemote succeeds on a server that has ended")
 	} else {
@@ -120,8 +120,8 @@ func undoDemoteMakesWritable(c *cluster) {
 	c.isReadOnly(m, "after Follow and UndoDemote")
 }
 
-// closeAcknowledgesNothing also requires that the former primary rejoins without those commits.
-func closeAcknowledgesNothing(c *cluster) {
+// demoteAcknowledgesNothing also requires that the former primary rejoins without those commits.
+func demoteAcknowledgesNothing(c *cluster) {
 	c.cutStandby()
 	rows, commits := c.waitingWrites(4)
 	c.must(c.primary, "Demote", c.primary.Demote(c.within(time.Minute), false))

@@ -62,7 +62,7 @@ func frozenPrimary(c *cluster) {
 		c.require(!s.Up && s.Process == dbstate.ProcessRuns && len(s.Problems) > 0,
 			"Check reports a frozen server as %+v", s)
 	}
-	c.complete(c.standby)
+	c.catchUp(c.standby)
 	c.stopWrites(m)
 	c.awaitGone(m)
 	c.must(m, "Kill of a dead server", m.Kill(c.ctx()))
@@ -78,7 +78,7 @@ func primaryKeepsCommits(c *cluster) {
 	c.disableSync()
 	c.succeed(released)
 	c.load(c.primary).stop()
-	c.open(c.primary, true)
+	c.makeWritable(c.primary, true)
 	rows, commits := c.waitingWrites(4)
 	c.restart(c.primary, database.Primary)
 	c.fail(commits)

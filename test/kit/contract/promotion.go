@@ -7,14 +7,14 @@ import (
 	"github.com/solevip/solevip/database"
 )
 
-// The promises about Complete and Open, and about the return of the former primary.
+// The promises about CatchUp and Promote, and about the return of the former primary.
 
-// openWaits begins with Complete on a writable server, which must demote it.
-func openWaits(c *cluster) {
+// promoteWaits begins with CatchUp on a writable server, which must demote it.
+func promoteWaits(c *cluster) {
 	c.cutStandby()
 	c.disableSync()
 	c.promote(c.primary, true)
-	c.open(c.primary, true)
+	c.makeWritable(c.primary, true)
 	_, commits := c.waitingWrites(2)
 	c.rejoin()
 	c.succeed(commits)
@@ -39,11 +39,11 @@ func switchover(c *cluster) {
 	c.must(m, "a patient Demote", m.Demote(c.ctx(), true))
 	clients.stop()
 	m.StepDown(c.ctx())
-	s := c.complete(next)
+	s := c.catchUp(next)
 	if next.Abilities().Swaps {
 		c.must(next, "PrepareSwap", next.PrepareSwap(c.ctx()))
 	}
-	c.open(next, true)
+	c.makeWritable(next, true)
 	c.swap(s.Position)
 }
 
@@ -58,19 +58,19 @@ func (c *cluster) receiveOnly() {
 	c.require(len(c.rows(c.standby)) == before, "the standby applies rows although its replay is paused")
 }
 
-func completeApplies(c *cluster) {
+func catchUpApplies(c *cluster) {
 	runID := c.inspect(c.standby).RunID
 	c.receiveOnly()
-	s := c.complete(c.standby)
+	s := c.catchUp(c.standby)
 	c.require(s.RunID == runID, "CatchUp has changed the incarnation from %s to %s", runID, s.RunID)
-	keeps := c.has(CompleteKeepsSource)
+	keeps := c.has(CatchUpKeepsSource)
 	c.require(s.Source.IsValid() == keeps && (s.Applying || !keeps), "CatchUp returns %+v", s)
 	again := c.failOver()
 	c.require(again.Position == s.Position, "CatchUp ends at %s, and then at %s", s.Position, again.Position)
 }
 
-// completeAfterRestart is the case of db accept-loss: the standby has the only copy that can start.
-func completeAfterRestart(c *cluster) {
+// catchUpAfterRestart is the case of db accept-loss: the standby has the only copy that can start.
+func catchUpAfterRestart(c *cluster) {
 	runID := c.inspect(c.standby).RunID
 	c.receiveOnly()
 	c.restart(c.standby, database.Replica)
@@ -79,10 +79,10 @@ func completeAfterRestart(c *cluster) {
 		"the incarnation was %s, and is %s after a restart", runID, s.RunID)
 }
 
-// completeDetaches leaves the primary running, as a failover without a power fence does.
-func completeDetaches(c *cluster) {
+// catchUpDetaches leaves the primary running, as a failover without a power fence does.
+func catchUpDetaches(c *cluster) {
 	clients := c.load(c.primary)
-	c.complete(c.standby)
+	c.catchUp(c.standby)
 	_, commits := c.waitingWrites(1)
 	c.restart(c.standby, database.Replica)
 	c.require(!c.inspect(c.standby).Acknowledges, "after CatchUp and a restart the standby acknowledges")

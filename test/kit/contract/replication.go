@@ -24,8 +24,8 @@ func followIsRepeatable(c *cluster) {
 	}
 }
 
-func pairWaits(c *cluster) {
-	c.pair()
+func enableSyncWaits(c *cluster) {
+	c.enableSync()
 	c.cutStandby()
 	_, commits := c.waitingWrites(2)
 	c.rejoin()
@@ -39,7 +39,7 @@ func pairWaits(c *cluster) {
 	c.succeed(commits)
 }
 
-func pairRefusesLag(c *cluster) {
+func enableSyncRefusesLag(c *cluster) {
 	c.disableSync()
 	c.follow(c.standby, true)
 	c.standby.SetLink(LinkStalled)
@@ -50,19 +50,19 @@ func pairRefusesLag(c *cluster) {
 	clients.more(10)
 
 	c.standby.SetLink(LinkUp)
-	c.pair()
+	c.enableSync()
 	clients.more(10)
 	c.standby.SetLink(LinkStalled) // so that it must have the earlier commits already
-	c.complete(c.standby)
+	c.catchUp(c.standby)
 	c.disableSync()
 	clients.stop()
 }
 
-func pairWaitsForOne(c *cluster) {
+func enableSyncWaitsForOne(c *cluster) {
 	third := c.add()
 	c.start(third, database.Replica)
 	onlyThirdReceives := func() {
-		c.pair()
+		c.enableSync()
 		c.cutStandby()
 		rows, commits := c.waitingWrites(1)
 		c.awaitRow(third, rows[0])
@@ -77,26 +77,26 @@ func pairWaitsForOne(c *cluster) {
 	if c.has(WaitsByName) {
 		onlyThirdReceives()
 	} else {
-		c.pairBesideAnother()
+		c.enableSyncBesideAnother()
 	}
 	c.follow(third, false)
 	c.crash(third)
 	c.members = c.members[:2]
 }
 
-// pairBesideAnother is for a kind on which any replica's acknowledgement ends a commit.
-func (c *cluster) pairBesideAnother() {
+// enableSyncBesideAnother is for a kind on which any replica's acknowledgement ends a commit.
+func (c *cluster) enableSyncBesideAnother() {
 	c.cutStandby()
 	c.write(c.primary) // so the other replica is connected, and acknowledges
 	c.standby.SetLink(LinkUp)
 	c.follow(c.standby, true)
 	c.catchesUp(c.standby)
-	if !c.has(PairEvicts) {
+	if !c.has(EnableSyncEvicts) {
 		err := c.primary.EnableSync(c.within(2*time.Second), c.standby.Peer())
 		c.require(err != nil, "EnableSync succeeds although another replica acknowledges commits")
 		return
 	}
-	c.pair()
+	c.enableSync()
 	c.cutStandby()
 	_, commits := c.waitingWrites(1)
 	c.rejoin()

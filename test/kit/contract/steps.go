@@ -29,7 +29,7 @@ func (c *cluster) restart(m *member, role database.Role) {
 	c.start(m, role)
 }
 
-func (c *cluster) complete(m *member) dbstate.State {
+func (c *cluster) catchUp(m *member) dbstate.State {
 	s, err := m.CatchUp(c.ctx())
 	c.must(m, "CatchUp", err)
 	c.require(s.Up && !s.Writable && !s.Connected, "CatchUp on %s returns %+v", m, s)
@@ -38,7 +38,7 @@ func (c *cluster) complete(m *member) dbstate.State {
 	return s
 }
 
-func (c *cluster) open(m *member, wait bool) {
+func (c *cluster) makeWritable(m *member, wait bool) {
 	c.must(m, "Promote", m.Promote(c.ctx(), wait))
 	c.awaitState(m, "is a primary", func(s dbstate.State) bool {
 		return s.Writable && s.Waits == wait && !s.Source.IsValid()
@@ -47,14 +47,14 @@ func (c *cluster) open(m *member, wait bool) {
 
 // promote makes a server writable in its own right, as when the last primary gets the group again.
 func (c *cluster) promote(m *member, wait bool) {
-	c.complete(m)
-	c.open(m, wait)
+	c.catchUp(m)
+	c.makeWritable(m, wait)
 }
 
 // failOver promotes the standby. The former primary is the next standby.
 func (c *cluster) failOver() dbstate.State {
-	s := c.complete(c.standby)
-	c.open(c.standby, false)
+	s := c.catchUp(c.standby)
+	c.makeWritable(c.standby, false)
 	c.swap(s.Position)
 	return s
 }
@@ -96,7 +96,7 @@ func (c *cluster) follow(m *member, acknowledges bool) dbstate.State {
 	})
 }
 
-func (c *cluster) pair() {
+func (c *cluster) enableSync() {
 	c.must(c.primary, "EnableSync", c.primary.EnableSync(c.ctx(), c.standby.Peer()))
 	c.fork = ""
 	c.expect(c.standby.Peer())
@@ -116,7 +116,7 @@ func (c *cluster) rejoin() {
 		c.start(c.standby, database.Replica)
 	}
 	c.follow(c.standby, true)
-	c.pair()
+	c.enableSync()
 }
 
 // protect is rejoin, and shows that both servers then have the same rows, with all acknowledged ones.
@@ -133,7 +133,7 @@ func (c *cluster) cutStandby() {
 	c.awaitState(c.standby, "is disconnected", func(s dbstate.State) bool { return !s.Connected })
 }
 
-// stopWrites is a Close with little time. After an error the server may run on, so it is repeated.
+// stopWrites is a Demote with little time. After an error the server may run on, so it is repeated.
 func (c *cluster) stopWrites(m *member) {
 	c.await("Demote succeeds on "+m.name, func() (bool, any) {
 		err := m.Demote(c.within(3*time.Second), false)

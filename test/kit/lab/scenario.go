@@ -59,7 +59,7 @@ func thaw(_ context.Context, l *Lab, holder string) error {
 type Result struct {
 	Fault     Fault
 	Holder    string // before
-	Successor string // who answered at the end; empty: nobody
+	Successor string // the node that answered at the end, or ""
 	Report
 }
 
@@ -135,8 +135,8 @@ func (o *Observer) Watch(ctx context.Context, d time.Duration) error {
 	return o.watchUntil(ctx, wall().Add(d))
 }
 
-// Fix ends a fault and waits until the cluster is whole: every machine on, one holder, and, where
-// there is a ledger, both members in it.
+// Fix ends a fault, and waits until the cluster has recovered: every machine is on, there is one
+// holder, and both members are in the ledger if there is one.
 func (l *Lab) Fix(ctx context.Context, o *Observer, r Result) error {
 	if err := r.Fault.Fix(ctx, l, r.Holder); err != nil {
 		return fmt.Errorf("recover from %s: %w", r.Fault.Name, err)

@@ -41,8 +41,8 @@ func (l *Lab) unshared(node string, argv []string) []string {
 	return append(append(out, "--"), argv...)
 }
 
-// On is a command on a machine: in its network, with its own directories. Start it with
-// [Lab.StartOn] or run it with [Lab.RunOn]. It dies with the machine's power.
+// On is a command on a machine: in its network, with its own directories. The caller starts it;
+// [Lab.RunOn] runs one to its end. It dies with the machine's power.
 func (l *Lab) On(ctx context.Context, node string, argv ...string) *exec.Cmd {
 	argv = append([]string{"ip", "netns", "exec", l.Namespace(node)}, l.furnished(node, argv)...)
 	return exec.CommandContext(ctx, argv[0], argv[1:]...)

@@ -37,8 +37,9 @@ const (
 	shotServed rule = "a healthy node is shot"
 	// No node is shot whose lease ran when the fencer began its last look at the ledger.
 	shotRenewing rule = "a node is shot that renews"
-	// A node that one majority serves throughout renewalBound has a beat agreed in that time. A daemon
-	// that has not registered yet may first have to watch its former boot for the takeover time.
+	// A node that one majority serves throughout renewalBound has a renewal agreed in that time. A
+	// daemon that has not registered yet may first have to watch its former boot for the takeover
+	// time.
 	renewalLate rule = "no beat is agreed"
 	// Only one node appends entries as the leader of a term.
 	twoLeaders rule = "two leaders in one term"
@@ -55,9 +56,10 @@ const (
 	failoverLate rule = "a failover is late"
 )
 
-// renewalBound is how long a served node may be without an agreed beat. It is the sum of the time in
-// which a dead connection or a dial is given up, two elections, and the pause between two beats.
-// Raft's time-outs are random, so it has no bound of its own: a third election is only unlikely.
+// renewalBound is how long a served node may be without an agreed renewal. It is the sum of the
+// time in which a dead connection or a dial is given up, two elections, and the pause between two
+// renewals. Raft's timeouts are random, so it has no bound of its own: a third election is only
+// unlikely.
 func (p plan) renewalBound() time.Duration {
 	const election, redialPause = 4, 5 * time.Second // heartbeats; arbiter/remote's longest
 	bound := p.deadPeer() + 2*election*p.timing.Heartbeat + p.timing.RenewInterval
@@ -218,8 +220,8 @@ func (a *audit) agreed(p *process, c arbiter.Command, sent time.Duration) {
 	}
 }
 
-// shot judges a command that cuts a running machine's power. The fencer began its last look at the
-// ledger at looked.
+// shot judges a command that cuts a running machine's power. The argument checked is when the
+// fencer began its last read of the ledger.
 func (a *audit) shot(by *process, m *machine, boot string, checked time.Duration) {
 	w, p := a.w, m.running
 	w.log("%s shoots %s", by.name, m)

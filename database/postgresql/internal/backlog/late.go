@@ -75,8 +75,8 @@ func (l Late) has(ctx context.Context, name, path string) bool {
 	return err == nil && slices.Equal(own, archived)
 }
 
-// Fix does what it can about a file on which the archiver fails, the kept files, and a gap. It
-// reports whether that helped.
+// Fix tries to correct three problems: a file on which the archiver fails, the kept files, and a
+// gap. It reports whether that helped.
 func (l Late) Fix(ctx context.Context, failing string, inherited bool, keep func() error) (helped bool, err error) {
 	if failing != "" {
 		helped, err = l.unblock(ctx, failing, inherited, keep)

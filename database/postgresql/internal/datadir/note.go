@@ -17,8 +17,8 @@ import (
 // Note is what solevip records about the data, in [NoteFile]. The field names are the file's
 // format.
 type Note struct {
-	// RunID is the incarnation ID of the data. They contain all that the standby acknowledged, so
-	// the ID lasts as long as they do.
+	// RunID is the server's run ID. The data contain all that the standby acknowledged, so the ID
+	// lasts as long as they do.
 	RunID string `json:"Life"`
 	// Born is when the control file was created. It differs in a note that was copied with another
 	// server's data, and such a note is ignored.

@@ -13,7 +13,7 @@ type Primary struct {
 	Server
 	// Prefix begins the names of solevip's physical slots.
 	Prefix string
-	// Waits says that commits wait for a partner. StandbySlot is that one's while it is connected.
+	// Waits says that commits wait for a standby. StandbySlot is that one's while it is connected.
 	Waits       bool
 	StandbySlot string
 }

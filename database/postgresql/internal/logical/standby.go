@@ -16,18 +16,18 @@ import (
 // CopyTime is how long a standby may lack a new slot. An idle one looks for slots every 30 s.
 const CopyTime = time.Minute
 
-// Standby is a server that follows the writer.
+// Standby is a server that follows the primary.
 type Standby struct {
 	Server
 	// Prefix begins the names of solevip's physical slots.
 	Prefix string
-	// Primaries are the slots of the primary.
-	Primaries []Slot
+	// PrimarySlots are the slots that the primary has.
+	PrimarySlots []Slot
 }
 
 // Missing are the writer's slots that should survive a move to this server, and would not.
 func (s Standby) Missing() []string {
-	return named(s.Primaries, func(w Slot) bool {
+	return named(s.PrimarySlots, func(w Slot) bool {
 		return w.Failover && !has(s.Slots, w.Name, func(own Slot) bool { return own.Synced })
 	})
 }
@@ -36,7 +36,7 @@ func (s Standby) Missing() []string {
 // them exists, the server copies no slot at all.
 func (s Standby) superseded() []string {
 	return named(s.Slots, func(own Slot) bool {
-		return own.Failover && !own.Synced && !own.Active && has(s.Primaries, own.Name, failsOver)
+		return own.Failover && !own.Synced && !own.Active && has(s.PrimarySlots, own.Name, failsOver)
 	})
 }
 
@@ -50,7 +50,7 @@ func (s Standby) off(byDefault bool) []string {
 // Changes switch the copying on where the writer has slots that ask for it.
 func (s Standby) Changes() []string {
 	out := s.Release(s.Prefix)
-	if len(named(s.Primaries, failsOver)) == 0 || len(s.off(false)) > 0 {
+	if len(named(s.PrimarySlots, failsOver)) == 0 || len(s.off(false)) > 0 {
 		return out
 	}
 	for _, name := range s.off(true) {

@@ -93,7 +93,8 @@ func (data Of) Child(number string) local.Process {
 	return local.Process{}
 }
 
-// Run is a postmaster and its checkpointer, which ends only at a crash or a shutdown.
+// Run identifies one run of the server, by its postmaster and its checkpointer. The checkpointer
+// ends only at a crash or a shutdown.
 type Run struct{ First, Checkpointer local.Process }
 
 // Crashed reports whether the postmaster is ending all its children, because one of them crashed.

@@ -31,7 +31,7 @@ type Shutdown struct {
 	Postmaster local.Process
 	// Processes lists all of the server's.
 	Processes func() []local.Process
-	// Standby are the senders that get the whole log.
+	// Standby lists the standby's WAL senders, which may send the whole log before they end.
 	Standby []local.Process
 	// Clean reports whether the control file says that the server is shut down.
 	Clean func(context.Context) bool

@@ -15,8 +15,8 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 )
 
-// A standby's application_name is one of the two prefixes, followed by its incarnation ID. Commits
-// wait for one incarnation of one standby.
+// A standby's application_name is one of the two prefixes, followed by its run ID. So commits wait
+// for one standby, and only while it has that run ID.
 //
 // The server goes by the name alone, and a copy of the standby's files has the same name. Copies
 // can't log in, because they lack the password file. If one gets in anyway, the primary waits for

@@ -81,7 +81,7 @@ func (d *statements) HasReceived(ctx context.Context, position string) (bool, er
 }
 
 func (d *statements) Fix(ctx context.Context) error {
-	return d.now(ctx, "mend", func() error {
+	return d.now(ctx, "fix", func() error {
 		d.s.endBlunders(lax)
 		return nil
 	})
