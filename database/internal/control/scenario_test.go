@@ -103,7 +103,7 @@ func (p *player) play(line string) {
 	case "third":
 		p.ledger.Members = append(slices.Clone(p.ledger.Members), dbstate.Member{Peer: dbstate.Peer{Node: "db3"}})
 		p.ledger.Data.Copies += " db3=c3"
-		p.play(`member db3 Address: "10.0.0.3:3306", Life: "1", Alive: true, Fresh: true`)
+		p.play(`member db3 Address: "10.0.0.3:3306", RunID: "1", Alive: true, Fresh: true`)
 		p.db3 = proof.Facts{Up: true, Source: p.ledger.Data.Primary, Receiving: true, Applying: true, Advancing: true}
 	case "member":
 		name, fields, _ := strings.Cut(rest, " ")
@@ -136,7 +136,7 @@ func (p *player) play(line string) {
 	case "proved":
 		p.step(StandbyProved{})
 	case "promoted":
-		p.play(`ledger Data: {Partner: "", Life: ""}`)
+		p.play(`ledger Data: {Standby: "", RunID: ""}`)
 		p.play(`server Answering: []`)
 		p.step(PromotionRecorded{})
 		p.step(AwaitsFollowers{strings.Fields(rest)})
@@ -177,7 +177,14 @@ var (
 	}
 )
 
+// The stored form of [arbiter.Data] has older names for three fields. Scenarios use those of the code.
+var (
+	dataFields  = regexp.MustCompile(`Data: \{[^}]*`)
+	storedNames = strings.NewReplacer("Primary:", "Writer:", "Standby:", "Partner:", "RunID:", "Life:")
+)
+
 func (p *player) setFields(into any, fields string) {
+	fields = dataFields.ReplaceAllStringFunc(fields, storedNames.Replace)
 	d := json.NewDecoder(strings.NewReader("{" + constants.Replace(fieldName.ReplaceAllString(fields, `"$1":`)) + "}"))
 	d.DisallowUnknownFields()
 	if err := d.Decode(into); err != nil {
@@ -187,18 +194,18 @@ func (p *player) setFields(into any, fields string) {
 
 func (p *player) beginWithStandby(primary bool) {
 	p.row = dbstate.Heartbeat{Data: "D", Number: 50}
-	p.play(`ledger Self: "db1", Holds: true, Data: {Epoch: 3, Life: "1", Copies: "db1=c1 db2=c2"}, Members: [
-		{Node: "db1", Address: "10.0.0.1:3306", Life: "1", Alive: true},
-		{Node: "db2", Address: "10.0.0.2:3306", Life: "1", Alive: true, Fresh: true}]`)
-	p.play(`server Up: true, Life: "1", Copy: "c1"`)
+	p.play(`ledger Self: "db1", Holds: true, Data: {Epoch: 3, RunID: "1", Copies: "db1=c1 db2=c2"}, Members: [
+		{Node: "db1", Address: "10.0.0.1:3306", RunID: "1", Alive: true},
+		{Node: "db2", Address: "10.0.0.2:3306", RunID: "1", Alive: true, Fresh: true}]`)
+	p.play(`server Up: true, RunID: "1", Copy: "c1"`)
 	if !primary {
-		p.play(`ledger Data: {Writer: "db2", Partner: "db1"}`)
+		p.play(`ledger Data: {Primary: "db2", Standby: "db1"}`)
 		p.play(`server Source: "10.0.0.2:3306", Connected: true, Applying: true, Acknowledges: true`)
 		p.play(`db2 up: true, open: true`)
 		p.m.replica.comparison.passedEpoch = p.ledger.Data.Epoch
 		return
 	}
-	p.play(`ledger Epoch: 3, Data: {Writer: "db1", Partner: "db2"}`)
+	p.play(`ledger Epoch: 3, Data: {Primary: "db1", Standby: "db2"}`)
 	p.play(`server Writable: true, Waits: true, Answering: ["10.0.0.2"], Acks: {}`)
 	p.play(`db2 up: true, source: "db1", receiving: true, acknowledges: true, applying: true, advancing: true`)
 	p.step(Serving{3})

@@ -18,7 +18,8 @@ func TestDivergedFormerPrimaryMayBeTheOnlyCopy(t *testing.T) {
 	} {
 		p := &player{t: t, now: time.Hour, lastReported: map[string]string{}}
 		p.m.replica.errant.Err = errors.New("errant")
-		for _, line := range []string{"standby", `ledger Data: {Partner: "", Former: "db1", Clean: true, Position: "7"}`,
+		for _, line := range []string{"standby",
+			`ledger Data: {Standby: "", Former: "db1", Clean: true, Position: "7"}`,
 			"server Connected: false, Tables: {count: 4}", "db2 tables: {count: 3, from: 60, to: 70}", row.change, "wait 1s"} {
 			p.play(line)
 		}
