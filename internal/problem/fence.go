@@ -48,7 +48,7 @@ type FenceCause struct {
 	What   string `json:"what"` // in a few words
 }
 
-// saidLimit is how much of a device's own words a cause has, in characters.
+// saidLimit is how much of a device's own words a cause has, in bytes.
 const saidLimit = 80
 
 // NewFenceCause returns a cause with the words of its code. Where that has none, said is shortened.

@@ -24,7 +24,7 @@ func switchover(c *cluster) {
 	m, next := c.primary, c.standby
 	clients := c.load(m)
 	watch, err := m.OpenStandbyWatch(c.ctx(), next.Peer())
-	c.must(m, "WatchPartner", err)
+	c.must(m, "OpenStandbyWatch", err)
 	defer watch.Close()
 	c.must(next, "a pause of replay", next.PauseReplay(c.ctx()))
 	row := c.write(m)
