@@ -62,18 +62,9 @@ func validateMovable(rep *report.Report, v netip.Prefix, p string) {
 		rep.Error(p, "the prefix length 0 makes every address a neighbour", "write the network's length, such as /24")
 	case a.Is4() && v.Bits() < 31 && a == v.Masked().Addr():
 		rep.Error(p, fmt.Sprintf("%v is the network itself", v), "write the address of a host in it")
-	case a.Is4() && v.Bits() < 31 && a == broadcastOf(v):
+	case a.Is4() && v.Bits() < 31 && a == validate.BroadcastOf(v):
 		rep.Error(p, fmt.Sprintf("%v is the broadcast address of its network", a), "write the address of a host")
 	}
-}
-
-// broadcastOf returns the broadcast address of an IPv4 network.
-func broadcastOf(p netip.Prefix) netip.Addr {
-	b := p.Addr().As4()
-	for i := p.Bits(); i < 32; i++ {
-		b[i/8] |= 0x80 >> (i % 8)
-	}
-	return netip.AddrFrom4(b)
 }
 
 const longestLabel = 15 // bytes, as for the name of an interface (IFNAMSIZ)

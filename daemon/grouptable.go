@@ -24,6 +24,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/proof"
+	"github.com/solevip/solevip/internal/set"
 )
 
 // groupTable is all groups of this node, with their virtual routers and timers.
@@ -124,14 +125,6 @@ func (t *groupTable) names(which func(*group) bool) []string {
 		}
 	}
 	return out
-}
-
-func setOf(names []string) map[string]bool {
-	set := make(map[string]bool, len(names))
-	for _, name := range names {
-		set[name] = true
-	}
-	return set
 }
 
 // eachName yields the names of all groups.
@@ -327,7 +320,7 @@ func (t *groupTable) drift(r arbiter.Record) map[string][]dbstate.Problem {
 // keepOnly ends the inheritance of groups whose addresses are no longer up in the kernel. A file
 // alone is no proof, because its writer may have released the group since.
 func (t *groupTable) keepOnly(kept []string, log *slog.Logger) {
-	up := setOf(kept)
+	up := set.Of(kept)
 	for _, g := range t.all {
 		if g.inherited() == nil || up[g.o.Name] {
 			continue

@@ -17,6 +17,7 @@ import (
 	"github.com/solevip/solevip/daemon/internal/mailbox"
 	"github.com/solevip/solevip/daemon/internal/rundir"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/set"
 )
 
 // reload is this process's part in a reload. As the old process, it ends with everything left up.
@@ -291,7 +292,7 @@ func (rl *reload) isPrepared(now time.Duration, l *leaving) bool {
 
 // handOver gives up the groups that aren't in keep, and names the first that it waits for.
 func (rl *reload) handOver(now time.Duration, keep []string) (why string) {
-	kept := setOf(keep)
+	kept := set.Of(keep)
 	for _, g := range rl.groups.all {
 		if !g.o.Member || kept[g.o.Name] {
 			continue

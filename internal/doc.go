@@ -10,5 +10,6 @@
 //	private  text that may quote a database's rows
 //	problem  typed problems, and their tracker
 //	service  the description of a mount, a unit or an OCF agent
+//	set      sets of values
 //	text     printing, masking and shortening text
 package internal

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter/claim"
+	"github.com/solevip/solevip/internal/set"
 	"github.com/solevip/solevip/vip/internal/address"
 	"github.com/solevip/solevip/vip/internal/guard"
 	"github.com/solevip/solevip/vip/internal/route"
@@ -114,7 +115,7 @@ func (k *Kernel) arm(groups []*group) ([]*group, error) {
 			errs = append(errs, &GroupError{g.name, fmt.Errorf("%w: too little time is left (%v)", ErrNoPermit, g.permit)})
 		}
 		errs = append(errs, k.takeDown(short))
-		down := setOf(short)
+		down := set.Of(short)
 		groups = slices.DeleteFunc(groups, func(g *group) bool { return down[g] })
 		if len(groups) == 0 {
 			break
@@ -291,7 +292,7 @@ func (k *Kernel) deleteAddresses(groups []*group) error {
 	for _, g := range groups {
 		g.placedUntil = 0
 	}
-	unwanted := setOf(groups)
+	unwanted := set.Of(groups)
 	return k.addresses.DeleteAll(func(s subject.Key) bool { return unwanted[k.groups.byAddress[s]] })
 }
 
@@ -439,7 +440,7 @@ func (k *Kernel) widen(groups []*group) error {
 		return nil
 	}
 	// As in prepare, the addresses must not be on a link when their guard opens.
-	isAdded := setOf(added)
+	isAdded := set.Of(added)
 	if err := k.addresses.DeleteAll(func(s subject.Key) bool { return isAdded[s] }); err != nil {
 		return err
 	}
@@ -471,7 +472,7 @@ func (k *Kernel) Sweep(keep []string) error {
 		return err
 	}
 	var rest []*group
-	keeps := setOf(kept)
+	keeps := set.Of(kept)
 	for _, g := range k.groups.all {
 		if g.mayBeUp(now) {
 			continue // this process has bound it, so nothing is left over
@@ -500,7 +501,7 @@ func (k *Kernel) sweepFormer() error {
 	if err := k.shut(former); err != nil {
 		return err
 	}
-	isFormer := setOf(former)
+	isFormer := set.Of(former)
 	present, err := k.addresses.List(func(s subject.Key) bool { return isFormer[s] })
 	if err != nil {
 		return err
@@ -662,7 +663,7 @@ func (k *Kernel) restore(seen snapshot) ([]Change, error) {
 		}
 	}
 	errs := []error{k.bringUp(closed), k.place(missing)}
-	placed, failed := setOf(missing), ByGroup(errs[1])
+	placed, failed := set.Of(missing), ByGroup(errs[1])
 	// An address with an outdated prefix length goes only after its replacement is there.
 	outdated = slices.DeleteFunc(outdated, func(f address.Found) bool {
 		g := k.groups.byAddress[f.Key]

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter/claim"
+	"github.com/solevip/solevip/internal/set"
 	"github.com/solevip/solevip/vip/internal/address"
 	"github.com/solevip/solevip/vip/internal/conns"
 	"github.com/solevip/solevip/vip/internal/guard"
@@ -109,14 +110,14 @@ func (g *group) choose(p claim.Permit) {
 		g.opened = append(g.opened, subject.Key{Link: l.Name})
 	}
 	g.routes.Withhold(g.withheld())
-	was, now := setOf(before), setOf(g.opened)
+	was, now := set.Of(before), set.Of(g.opened)
 	g.widened = g.widened || slices.ContainsFunc(g.opened, func(s subject.Key) bool { return !was[s] })
 	g.revoked = slices.DeleteFunc(append(g.revoked, before...), func(s subject.Key) bool { return now[s] })
 }
 
 // withheld returns the group's addresses that the permit does not cover.
 func (g *group) withheld() map[netip.Addr]bool {
-	set := setOf(ipsOf(g.addrs))
+	set := set.Of(ipsOf(g.addrs))
 	for _, a := range g.allowed {
 		delete(set, a.IP())
 	}
@@ -347,14 +348,6 @@ func convert[From, To any](all []From, f func(From) To) []To {
 		out[i] = f(v)
 	}
 	return out
-}
-
-func setOf[T comparable](all []T) map[T]bool {
-	set := make(map[T]bool, len(all))
-	for _, s := range all {
-		set[s] = true
-	}
-	return set
 }
 
 func (a Address) spec() address.Spec {

@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/solevip/solevip/config/internal/validate"
 )
 
 // address is a line of virtual_ipaddress or virtual_ipaddress_excluded.
@@ -299,17 +301,8 @@ func whyNotMovable(p netip.Prefix) string {
 		return "the prefix length 0 makes every address a neighbour"
 	case a.Is4() && p.Bits() < 31 && a == p.Masked().Addr():
 		return "is the network itself"
-	case a.Is4() && p.Bits() < 31 && a == highest(p):
+	case a.Is4() && p.Bits() < 31 && a == validate.BroadcastOf(p):
 		return "is the broadcast address of its network"
 	}
 	return ""
-}
-
-// highest is the last address of an IPv4 network.
-func highest(p netip.Prefix) netip.Addr {
-	b := p.Addr().As4()
-	for i := p.Bits(); i < 32; i++ {
-		b[i/8] |= 0x80 >> (i % 8)
-	}
-	return netip.AddrFrom4(b)
 }

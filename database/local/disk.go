@@ -53,13 +53,14 @@ func Free(dir string) (bytes uint64, part float64, err error) {
 	return st.Bavail * uint64(st.Bsize), float64(st.Bavail) / float64(max(st.Blocks, 1)), nil
 }
 
-// roomOf measures the file system of a directory.
-func roomOf(dir string) (room, error) {
+// diskSpaceOf measures the file system of a directory.
+func diskSpaceOf(dir string) (diskSpace, error) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(dir, &st); err != nil {
-		return room{}, err
+		return diskSpace{}, err
 	}
-	return room{free: st.Bavail * uint64(st.Bsize), size: st.Blocks * uint64(st.Bsize), noInodes: st.Files > 0 && st.Ffree == 0}, nil
+	block := uint64(st.Bsize)
+	return diskSpace{free: st.Bavail * block, size: st.Blocks * block, noInodes: st.Files > 0 && st.Ffree == 0}, nil
 }
 
 // isMountPoint reports whether a file system is mounted on a path. Kernels before 5.8 don't say so

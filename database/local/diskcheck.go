@@ -12,8 +12,8 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// room is what a file system has left for users other than root, in bytes.
-type room struct {
+// diskSpace is what a file system has left for users other than root, in bytes.
+type diskSpace struct {
 	free, size uint64
 	noInodes   bool
 }
@@ -22,18 +22,18 @@ type room struct {
 // back, so a disk that stops it need not show zero.
 const leastRoom = 16 << 20
 
-func (r room) full() bool { return r.noInodes || r.low() && r.free < leastRoom }
+func (r diskSpace) full() bool { return r.noInodes || r.low() && r.free < leastRoom }
 
 // low reports less than a tenth. A file system that tells no size is never low.
-func (r room) low() bool { return r.free < r.size/10 }
+func (r diskSpace) low() bool { return r.free < r.size/10 }
 
 // FullDisk is the first of a server's directories in which it can't count on writing, or "".
-func FullDisk(dirs []string) string { return first(dirs, room.full) }
+func FullDisk(dirs []string) string { return first(dirs, diskSpace.full) }
 
 // LowDisks reports the first of a server's directories whose disk is nearly full. The text has no
 // amount, because it is published, and would change all the time.
 func LowDisks(dirs []string) []dbstate.Problem {
-	dir := first(dirs, room.low)
+	dir := first(dirs, diskSpace.low)
 	if dir == "" {
 		return nil
 	}
@@ -42,9 +42,9 @@ func LowDisks(dirs []string) []dbstate.Problem {
 	}}
 }
 
-func first(dirs []string, is func(room) bool) string {
+func first(dirs []string, is func(diskSpace) bool) string {
 	i := slices.IndexFunc(dirs, func(dir string) bool {
-		r, err := roomOf(dir)
+		r, err := diskSpaceOf(dir)
 		return err == nil && is(r)
 	})
 	if i < 0 {
@@ -93,7 +93,7 @@ const noRoom = 1 << 20
 
 // tryDisk measures the room first, because one block may still fit on a disk that is full.
 func tryDisk(as confine.User, dir string) error {
-	if r, err := roomOf(dir); err == nil && r.full() && (r.noInodes || r.free < noRoom) {
+	if r, err := diskSpaceOf(dir); err == nil && r.full() && (r.noInodes || r.free < noRoom) {
 		return syscall.ENOSPC
 	}
 	var fault error // a directory that is refused says nothing about its disk

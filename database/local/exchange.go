@@ -9,11 +9,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/solevip/solevip/database/failpoint"
 	"github.com/solevip/solevip/database/internal/confine"
+	"github.com/solevip/solevip/internal/host/room"
 	"github.com/solevip/solevip/internal/host/sleep"
 )
 
@@ -190,7 +190,7 @@ func (e Exchange) Do() error {
 // Undo brings the old data back. Without any aside it does nothing.
 func (e Exchange) Undo() error {
 	// With this folder, Fix finishes an Undo that a crash interrupts.
-	if err := errors.Join(e.mkdir(e.Fresh()), e.sync(e.Data)); err != nil && !isFull(err) {
+	if err := errors.Join(e.mkdir(e.Fresh()), e.sync(e.Data)); err != nil && !room.Lacking(err) {
 		return err
 	}
 	if e.Vital != "" && exists(e.old()) {
@@ -206,9 +206,6 @@ func (e Exchange) Undo() error {
 	}
 	return e.Discard()
 }
-
-// isFull reports an error that ends when the new data are deleted.
-func isFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
 func (e Exchange) undo() error {
 	if exists(e.old()) { // what is in the directory belongs to the new data

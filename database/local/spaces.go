@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"os/user"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/solevip/solevip/database/internal/confine"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -115,25 +115,19 @@ func (e Exchange) Lacks(s Space) error {
 	}
 	p := problem.Problem{
 		Code: problem.TablespaceMissing, Remedy: "mount its disk, if it has one, then",
-		Command: problem.Command("install", "-d", "-m", "700", "-o", userName(owner), "-g", strconv.Itoa(group), s.Dir),
+		Command: problem.Command("install", "-d", "-m", "700",
+			"-o", confine.UserName(owner), "-g", strconv.Itoa(group), s.Dir),
 	}
 	what := "the directory " + s.Dir + " of the tablespace " + cmp.Or(s.Name, s.ID)
 	switch other, _, err := Owner(s.Dir); {
 	case err != nil:
 		p.What = what + " is missing on this node"
 	case other != owner:
-		p.What = what + " doesn't belong to " + userName(owner)
+		p.What = what + " doesn't belong to " + confine.UserName(owner)
 	default:
 		return nil
 	}
 	return p
-}
-
-func userName(id int) string {
-	if u, err := user.LookupId(strconv.Itoa(id)); err == nil {
-		return u.Username
-	}
-	return strconv.Itoa(id)
 }
 
 // Prepare makes the empty folders for new data, for the owner of the old ones. It fails if a space

@@ -7,6 +7,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 // Case is what one node knows to explain a database to people. Nothing is decided from it.
@@ -135,7 +136,7 @@ func (c Case) hangProblem(primary Side) problem.Problem {
 		what = primary.Node + " was promoted, but has not committed a heartbeat write yet"
 	}
 	return c.problemOnNode(problem.WritesHang, primary.Node,
-		withDetail(what, cmp.Or(primary.Unsure, primary.Hindrance)))
+		printable.WithReason(what, cmp.Or(primary.Unsure, primary.Hindrance)))
 }
 
 // hasCommittedHeartbeat reports whether the primary's daemon has committed a heartbeat in this
@@ -336,7 +337,7 @@ func (c Case) explainReason(r Reason) cause {
 	case s.Breaks != "" && r.Code == s.brokenReason().Code:
 		return cause{Problem: c.problemOnNode(r.Code, r.Node, r.Why)}
 	case r.Code == problem.NotReceiving:
-		r.Why = withDetail(r.Why, c.lastErrorOf(s))
+		r.Why = printable.WithReason(r.Why, c.lastErrorOf(s))
 	}
 	return routineCause(c.problemOnNode(r.Code, r.Node, r.Why))
 }
@@ -349,12 +350,5 @@ func (c Case) lastErrorOf(s Side) string {
 
 // withLastError formats a sentence about a server's node, and adds how its last step failed.
 func (c Case) withLastError(s Side, format string) string {
-	return withDetail(fmt.Sprintf(format, s.Node), c.lastErrorOf(s))
-}
-
-func withDetail(what, detail string) string {
-	if detail == "" {
-		return what
-	}
-	return what + " (" + detail + ")"
+	return printable.WithReason(fmt.Sprintf(format, s.Node), c.lastErrorOf(s))
 }

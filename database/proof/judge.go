@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 const (
@@ -234,7 +235,7 @@ func (p Pair) whyNotSynchronous() Reason {
 	switch w, r := p.Primary, p.Standby; {
 	case r.Source == w.Node && !r.Receiving && r.Uncompared:
 		why := r.Node + " has not been checked for errant transactions yet"
-		return Reason{problem.Unconfirmed, r.Node, withDetail(why, r.lastError)}
+		return Reason{problem.Unconfirmed, r.Node, printable.WithReason(why, r.lastError)}
 	case r.Source != w.Node || !r.Receiving:
 		return newReason(problem.NotReceiving, r.Node, "%s is not replicating from %s", r.Node, w.Node)
 	case !r.Acknowledges:

@@ -6,6 +6,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 // ofGroup names the group as the subject, unless the problem is a node's or the ledger's. Then it
@@ -48,7 +49,9 @@ func (c Case) promotionProblem() problem.Problem {
 	holder := c.Side(c.group().Holder.Node)
 	p := c.serverDown(holder)
 	if holder.Up {
-		p.Code, p.What = problem.ServerClosed, withDetail(holder.Node+"'s database server has not been promoted yet", cmp.Or(c.lastErrorOf(holder), holder.whatPromotionAwaits()))
+		p.Code = problem.ServerClosed
+		p.What = printable.WithReason(holder.Node+"'s database server has not been promoted yet",
+			cmp.Or(c.lastErrorOf(holder), holder.whatPromotionAwaits()))
 	}
 	return p
 }

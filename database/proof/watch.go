@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 // Watch tells a cause that passes from one that lasts. Call Note about once a second, and ask Down
@@ -215,7 +216,8 @@ func (c Case) whyStalled(last, s Side) (p problem.Problem, excused bool) {
 		why = newReason(problem.NotReceiving, s.Node,
 			"%s is connected to %s, but receives nothing", s.Node, primary.Node)
 	case heldByQuery && !replays, !heldByQuery && !excused && (!s.Applying || replayHangs):
-		why, excused = Reason{problem.NotApplying, s.Node, withDetail("replay is stopped on "+s.Node, cmp.Or(s.ReplayBlocked, s.Unsure))}, heldByQuery
+		what := printable.WithReason("replay is stopped on "+s.Node, cmp.Or(s.ReplayBlocked, s.Unsure))
+		why, excused = Reason{problem.NotApplying, s.Node, what}, heldByQuery
 	}
 	if !why.isSet() {
 		return p, false

@@ -3,6 +3,8 @@ package problem
 import (
 	"cmp"
 	"fmt"
+
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 // newFencePathBroken is what the three findings of a broken fence path have in common.
@@ -15,7 +17,7 @@ func newFencePathBroken(target, what, remedy, runOn string) Problem {
 
 // NewCannotFence is a member's broken fence path, as the other nodes know it. The reason may be "".
 func NewCannotFence(node, target, why string) Problem {
-	what := because(node+" can't fence "+target, why)
+	what := printable.WithReason(node+" can't fence "+target, why)
 	return newFencePathBroken(target, what, "repair the fence device of "+target+", then", node)
 }
 

@@ -1,5 +1,7 @@
 package problem
 
+import "github.com/solevip/solevip/internal/text/printable"
+
 // NewNodeSilent is the problem of a node that does not renew its lease.
 func NewNodeSilent(node string) Problem {
 	return Problem{
@@ -12,7 +14,8 @@ func NewNodeSilent(node string) Problem {
 // NewNodeFenced is the problem of a node that was proved off. The reason may be "".
 func NewNodeFenced(node, why string) Problem {
 	p := Problem{
-		Code: NodeFenced, Node: node, What: because(node+" was fenced or confirmed dead, and has not rejoined", why),
+		Code: NodeFenced, Node: node,
+		What:   printable.WithReason(node+" was fenced or confirmed dead, and has not rejoined", why),
 		Remedy: "find out why " + node + " failed, then power it on",
 	}
 	if why != "" {
@@ -39,7 +42,7 @@ func NewNodeAwaitsPower(node, why string) Problem {
 func NewNodePoweredOn(node, why string) Problem {
 	return Problem{
 		Code: NodeFenced, Node: node,
-		What: because(node+" was fenced and is powered on again, but has not rejoined", why),
+		What: printable.WithReason(node+" was fenced and is powered on again, but has not rejoined", why),
 		Remedy: "wait until " + node + " has booted; " +
 			"if it doesn't rejoin, check its console, and that solevip starts there",
 	}
@@ -76,14 +79,6 @@ func NewFilesDiffer(code Code, node, what string) Problem {
 		Code: code, Node: node, What: what,
 		Remedy: "copy the same configuration file to every node, then run on each in turn", Command: Solevip("reload"),
 	}
-}
-
-// because adds a reason in parentheses, if there is one.
-func because(what, why string) string {
-	if why == "" {
-		return what
-	}
-	return what + " (" + why + ")"
 }
 
 // ReloadInTurn is the remedy for a daemon that is older than its binary or its configuration file.

@@ -19,6 +19,8 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+
+	"github.com/solevip/solevip/internal/set"
 )
 
 // Connection is a TCP connection to a VIP.
@@ -158,7 +160,7 @@ func (k *Keeper) scanRegularly(ctx context.Context) {
 func (k *Keeper) Announced(addrs []netip.Addr) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	taken := setOf(addrs)
+	taken := set.Of(addrs)
 	k.start(batch{all: k.waiting.take(time.Now(), taken), rounds: attemptRounds})
 	k.adopt(k.surrender(taken, len(k.own.entries)+len(k.copies)*maxCopied))
 	for _, s := range k.senders {
@@ -232,12 +234,4 @@ func signal(c chan<- struct{}) {
 	case c <- struct{}{}:
 	default:
 	}
-}
-
-func setOf(addrs []netip.Addr) map[netip.Addr]bool {
-	set := map[netip.Addr]bool{}
-	for _, a := range addrs {
-		set[a] = true
-	}
-	return set
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter/wire"
+	"github.com/solevip/solevip/internal/set"
 )
 
 // Receive serves a session of an authenticated member, until it or ctx ends, or that member begins
@@ -51,7 +52,7 @@ func (k *Keeper) apply(session context.Context, list *copiedList, m message) (r 
 	}
 	list.heard = time.Now()
 	if claims := slices.DeleteFunc(m.Claims, k.o.Kernel.Serves); len(claims) > 0 {
-		r.Claimed = k.surrender(setOf(claims), perMessage)
+		r.Claimed = k.surrender(set.Of(claims), perMessage)
 	}
 	for _, c := range m.Closed {
 		list.remove(c)

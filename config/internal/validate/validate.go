@@ -128,3 +128,12 @@ func Placeholders(rep *report.Report, path, text string, known ...string) {
 
 // FillPlaceholders replaces each {word} in a text with a sample, so that the rest can be validated.
 func FillPlaceholders(text, sample string) string { return placeholder.ReplaceAllString(text, sample) }
+
+// BroadcastOf returns the broadcast address of an IPv4 network.
+func BroadcastOf(p netip.Prefix) netip.Addr {
+	b := p.Addr().As4()
+	for i := p.Bits(); i < 32; i++ {
+		b[i/8] |= 0x80 >> (i % 8)
+	}
+	return netip.AddrFrom4(b)
+}

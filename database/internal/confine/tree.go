@@ -92,9 +92,9 @@ func (t Tree) refusal(id identity) error {
 	data.close()
 	if err == nil && data.link != "" && (t.top == filepath.Dir(t.user.data) || t.top == filepath.Dir(data.path)) {
 		return linkRefusal(data.link, "%s doesn't belong to the server's user %s, whose link %s leads there",
-			t.top, nameOf(id.uid), data.link)
+			t.top, UserName(id.uid), data.link)
 	}
-	return refusal("%s doesn't belong to the server's user %s", t.top, nameOf(id.uid))
+	return refusal("%s doesn't belong to the server's user %s", t.top, UserName(id.uid))
 }
 
 // openParent returns nil unless the top holds the data directory, by the administrator's choice.
@@ -163,7 +163,7 @@ func (f folder) enter(name string) (folder, error) {
 	case !info.IsDir():
 		err = &fs.PathError{Op: "open", Path: next.path, Err: syscall.ENOTDIR}
 	case !f.allows(name) || f.id.confined() && !next.users && !next.own && name != lostAndFound:
-		err = refusal("%s doesn't belong to the server's user %s", next.path, nameOf(f.id.uid))
+		err = refusal("%s doesn't belong to the server's user %s", next.path, UserName(f.id.uid))
 	default:
 		return next, nil
 	}

@@ -83,9 +83,9 @@ func (u User) find(server int) (identity, error) {
 	case r.link != "" && r.linker != id.uid:
 		const what = "%s is a link of the user %s, and leads to %s, which belongs to %s"
 		if id.uid == 0 {
-			return id, refusal(what, r.link, nameOf(r.linker), r.path, nameOf(id.uid))
+			return id, refusal(what, r.link, UserName(r.linker), r.path, UserName(id.uid))
 		}
-		return id, linkRefusal(r.link, what, r.link, nameOf(r.linker), r.path, nameOf(id.uid))
+		return id, linkRefusal(r.link, what, r.link, UserName(r.linker), r.path, UserName(id.uid))
 	case id.uid == 0 && r.exposed != "":
 		return id, refusal("%s belongs to root, but another user can replace %s", u.data, r.exposed)
 	case id.uid == 0 && r.isOpen():
@@ -122,13 +122,6 @@ func linkRefusal(link, format string, args ...any) error {
 	}
 }
 
-func nameOf(uid int) string {
-	if u, err := user.LookupId(strconv.Itoa(uid)); err == nil {
-		return u.Username
-	}
-	return strconv.Itoa(uid)
-}
-
 // Check says why the data directory can't be used: it was replaced, or has another owner now. A
 // missing one is no error. No other method relies on this check.
 func (u User) Check() error {
@@ -150,7 +143,7 @@ func (u User) Check() error {
 		return problem.Problem{
 			Code: problem.PathExposed,
 			What: fmt.Sprintf("the data directory %s belongs to %s now, not to %s",
-				u.data, nameOf(now.uid), nameOf(id.uid)),
+				u.data, UserName(now.uid), UserName(id.uid)),
 			Remedy: "give it back; if the server's system user has changed, restart solevip",
 		}
 	}
@@ -183,7 +176,7 @@ func RunnerOf(uid int) (proc.User, error) {
 	if uid == os.Geteuid() {
 		return proc.User{}, nil
 	}
-	return proc.LookUpUser(nameOf(uid))
+	return proc.LookUpUser(UserName(uid))
 }
 
 // Do runs a function whose file operations have the user's rights. Goroutines and programs that it
@@ -220,4 +213,12 @@ func GroupsOf(uid int) (groups []int) {
 	}
 	knownGroups.Store(uid, groups)
 	return groups
+}
+
+// UserName returns the name of a user, or the number of one that has none.
+func UserName(uid int) string {
+	if u, err := user.LookupId(strconv.Itoa(uid)); err == nil {
+		return u.Username
+	}
+	return strconv.Itoa(uid)
 }

@@ -73,3 +73,11 @@ func Truncate(text string, limit int, mark string) string {
 func Copy[T any](v T) T {
 	return rewrite.Strings(v, func(_ reflect.StructField, text string) string { return Line(text) })
 }
+
+// WithReason adds a reason in parentheses, if there is one.
+func WithReason(what, why string) string {
+	if why == "" {
+		return what
+	}
+	return what + " (" + why + ")"
+}
