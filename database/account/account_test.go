@@ -60,7 +60,7 @@ func TestOnlyMembersAreAnsweredAndOnlyPlainPasswordsKept(t *testing.T) {
 func TestAFurtherReplicaKeepsThePasswordInItsTable(t *testing.T) {
 	a, _ := pair(t)
 	if err := a.Obstacle(t.Context(), []string{"127.0.0.6"}); err != nil {
-		t.Errorf("with the partner alone: %v", err)
+		t.Errorf("with the standby alone: %v", err)
 	}
 	if err := a.Obstacle(t.Context(), []string{"127.0.0.6", "192.0.2.9"}); err == nil || !strings.Contains(err.Error(), "192.0.2.9") {
 		t.Errorf("with a further replica: %v", err)

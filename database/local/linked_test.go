@@ -19,7 +19,7 @@ func withOtherDisk(t *testing.T, attach func(t *testing.T, disk, folder string))
 	e = Exchange{Data: root + "/data", Vital: "global", Linked: "wal", Own: []string{"*.crt"}}
 	for path, text := range map[string]string{
 		e.Data + "/global/control": "old", root + "/disk/log": "old", root + "/own.crt": "own",
-		e.Fresh() + "/global/control": "new", e.Fresh() + "/wal/log": "new", e.Fresh() + "/server.crt": "the writer's",
+		e.Fresh() + "/global/control": "new", e.Fresh() + "/wal/log": "new", e.Fresh() + "/server.crt": "the primary's",
 	} {
 		must(t, os.MkdirAll(filepath.Dir(path), 0o700))
 		must(t, os.WriteFile(path, []byte(text), 0o600))

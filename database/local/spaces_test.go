@@ -110,7 +110,7 @@ func TestOwnFilesSurviveARewind(t *testing.T) {
 	must(t, e.SaveOwn(root+"/aside"))
 	must(t, os.Remove(e.Data+"/server.crt"))
 	must(t, os.Remove(e.Data+"/server.key"))
-	put(t, "the writer's", e.Data+"/server.crt")
+	put(t, "the primary's", e.Data+"/server.crt")
 	must(t, os.Symlink(root+"/other", e.Data+"/server.key"))
 	must(t, e.RestoreOwn(root+"/aside"))
 	holds(t, "own", e.Data+"/server.crt", e.Data+"/server.key")

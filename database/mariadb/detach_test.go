@@ -15,7 +15,8 @@ func TestADetachedServerStartsInItsRole(t *testing.T) {
 	for name, row := range map[string]struct {
 		file    string
 		primary bool
-	}{"a closed writer": {"90-solevip.cnf", true}, "a writer with the newer file": {"zz-solevip.cnf", true}, "another": {"90-solevip.cnf", false}} {
+	}{"a closed primary": {"90-solevip.cnf", true}, "a primary with the newer file": {"zz-solevip.cnf", true},
+		"another": {"90-solevip.cnf", false}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			n := newPlain(t, "a", "")

@@ -32,7 +32,7 @@ func TestScheduledEvents(t *testing.T) {
 	must(t, err)
 	must(t, b.Promote(b.ctx(), false))
 	must(t, a.Follow(a.ctx(), b.peer, true))
-	b.await("the event runs on the new writer", func() bool { return ticks(b, "2") })
+	b.await("the event runs on the new primary", func() bool { return ticks(b, "2") })
 
 	// The former writer, started by somebody who knows nothing of us, would write past read_only by
 	// an event of root's.

@@ -61,7 +61,7 @@ func TestOnlyTheStandbyAnswers(t *testing.T) {
 	must(t, a.EnableSync(a.ctx(), b.peer))
 	standby := a.awaitReaders(1)[0]
 	if hosts := a.get("SELECT GROUP_CONCAT(host) FROM mysql.user WHERE user = '" + standby.user + "'"); hosts != "127.0.0.1" || standby.host != "localhost" {
-		t.Errorf("the partner is %v; a copy of it could log in from %s", standby, hosts)
+		t.Errorf("the standby is %v; a copy of it could log in from %s", standby, hosts)
 	}
 	stays := func(what string, done func(dbstate.State) bool) {
 		t.Helper()
@@ -73,7 +73,7 @@ func TestOnlyTheStandbyAnswers(t *testing.T) {
 			return done(state) && state.Unsure == "" && slices.Equal(state.Answering, []netip.Addr{b.peer.Address.Addr()})
 		})
 		if !slices.Contains(a.readers(), standby) {
-			t.Fatalf("%s: the partner lost its connection", what)
+			t.Fatalf("%s: the standby lost its connection", what)
 		}
 	}
 	lockedOut := func(state dbstate.State) bool { return strings.Contains(text(state), "is locked out") }
@@ -98,10 +98,11 @@ func TestOnlyTheStandbyAnswers(t *testing.T) {
 	a.awaitReaders(2)
 
 	c.copyFrom(a, standby.user, "ON")
-	stays("a replica with the partner's account", func(state dbstate.State) bool { return strings.Contains(text(state), standby.user) })
+	stays("a replica with the standby's account",
+		func(state dbstate.State) bool { return strings.Contains(text(state), standby.user) })
 	a.heartbeat(1)
 
-	t.Log("the partner needs that account again; then the stranger can't be kept out, and is named")
+	t.Log("the standby needs that account again; then the stranger can't be kept out, and is named")
 	b.do("STOP SLAVE IO_THREAD")
 	a.await("the stranger is listed", func() bool {
 		state := a.check()
@@ -109,7 +110,8 @@ func TestOnlyTheStandbyAnswers(t *testing.T) {
 	})
 	c.do("STOP SLAVE")
 	must(t, b.Follow(b.ctx(), a.peer, true))
-	a.await("the partner is back", func() bool { state := a.check(); return state.Unsure == "" && len(state.Answering) == 1 })
+	a.await("the standby is back",
+		func() bool { state := a.check(); return state.Unsure == "" && len(state.Answering) == 1 })
 }
 
 func TestOnlyUpkeepEvictsAForeignReplica(t *testing.T) {

@@ -99,7 +99,7 @@ func TestWhatAReplicaLeavesOut(t *testing.T) {
 
 	a.do("SET GLOBAL replicate_do_db = 'shop'")
 	if p := a.problem("replicate_do_db is shop"); p.Breaks || !p.Warns {
-		t.Errorf("a filter on the writer: %+v", p)
+		t.Errorf("a filter on the primary: %+v", p)
 	}
 	if _, err := a.Setup(a.ctx(), Plan{}); err == nil || !strings.Contains(err.Error(), "replicate_do_db is shop") {
 		t.Errorf("setup with a filter: %v", err)

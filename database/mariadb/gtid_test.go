@@ -17,7 +17,7 @@ func TestBeyond(t *testing.T) {
 		{"behind", "0-1-8", "0-1-9", ""},
 		{"one more", "0-1-10", "0-1-9", "0-1-10"},
 		{"a fork: the same number from another server", "0-1-10", "0-1-9,0-2-10", "0-1-10"},
-		{"a fork that the writer has left behind", "0-1-10", "0-1-9,0-2-500", "0-1-10"},
+		{"a fork that the primary has left behind", "0-1-10", "0-1-9,0-2-500", "0-1-10"},
 		{"a write on a replica, before more was received", "0-1-12,0-3-10", "0-1-12", "0-3-10"},
 		{"another domain", "0-1-9,7-1-1", "0-1-9", "7-1-1"},
 		{"nothing was ever written", "", "0-1-9", ""},

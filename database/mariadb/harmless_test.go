@@ -60,7 +60,7 @@ func TestHarmlessTransactions(t *testing.T) {
 	b.do("STOP SLAVE", "RESET SLAVE ALL", "FLUSH BINARY LOGS", "PURGE BINARY LOGS TO 'binlog.000003'")
 	must(t, b.Follow(b.ctx(), a.peer, true))
 
-	t.Log("a take-over mends it, too; the writer is closed while its heartbeat waits")
+	t.Log("a take-over mends it, too; the primary is closed while its heartbeat waits")
 	for range 5 { // or the numbers of b's own transactions would still be ahead
 		a.heartbeat(1)
 	}

@@ -89,7 +89,7 @@ func TestAFullDiskIsNoReasonToKeepEverything(t *testing.T) {
 		t.Fatal("the disk isn't full")
 	}
 	if keepsEverything() {
-		t.Error("on a full disk it was started as the writer")
+		t.Error("on a full disk it was started as the primary")
 	}
 	must(t, os.Remove(disk+"/full"))
 	if !keepsEverything() {

@@ -26,7 +26,7 @@ func cutPrimary(t *testing.T) (a, b *node) {
 	must(t, b.Promote(b.ctx(), false))
 	must(t, a.Start(a.ctx(), database.Replica))
 	if got := a.orders(); got != "1" {
-		t.Fatalf("the former writer starts with the orders %s", got)
+		t.Fatalf("the former primary starts with the orders %s", got)
 	}
 	return a, b
 }
@@ -36,7 +36,7 @@ func (n *node) orders() string { return n.get("SELECT GROUP_CONCAT(id ORDER BY i
 func TestAFormerPrimaryGetsBackWhatItCut(t *testing.T) {
 	tier.Lab(t)
 	for _, standby := range []bool{true, false} {
-		t.Run(fmt.Sprint("partner ", standby), func(t *testing.T) {
+		t.Run(fmt.Sprint("standby ", standby), func(t *testing.T) {
 			a, b := cutPrimary(t)
 			must(t, b.Promote(b.ctx(), true))
 			go b.client("app").Exec("INSERT INTO shop.orders VALUES (3, 'waits')")

@@ -22,7 +22,7 @@ func TestLostAnswers(t *testing.T) {
 	for range 3 {
 		all.more(20)
 		to.answers.Lock()
-		a.await("commits wait, and the partner has them", func() bool {
+		a.await("commits wait, and the standby has them", func() bool {
 			return a.check().Waiting > 5 && a.get("SELECT @@gtid_binlog_pos") == b.get("SELECT @@gtid_slave_pos")
 		})
 		to.cut()
@@ -49,7 +49,7 @@ func TestWaitThatSomebodyEnds(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t)
 	b.do("STOP SLAVE IO_THREAD")
-	a.await("the partner is gone", func() bool { return len(a.check().Answering) == 0 })
+	a.await("the standby is gone", func() bool { return len(a.check().Answering) == 0 })
 	client, ended := a.client("app"), make(chan error, 1)
 	go func() { _, err := client.Exec("INSERT INTO shop.orders VALUES (1000000, 'a')"); ended <- err }()
 	a.await("the commit waits", func() bool { return a.check().Waiting == 1 })
@@ -64,7 +64,7 @@ func TestWaitThatSomebodyEnds(t *testing.T) {
 		t.Errorf("%+v", state)
 	}
 	must(t, b.Follow(b.ctx(), a.peer, true))
-	a.await("the partner has it", func() bool {
+	a.await("the standby has it", func() bool {
 		state := a.check()
 		return state.Waits && state.Unsure == "" && len(state.Problems) == 0 && !slices.Contains(state.Due, dbstate.Confirm)
 	})

@@ -37,7 +37,7 @@ func TestRenew(t *testing.T) {
 		t.Fatalf("after %s: %v", state.Position, errant)
 	}
 	if third.IsTail(database.Errant{Positions: errant.Positions + ",0-3-9"}, state.Position) {
-		t.Error("a write of its own counts as the former writer's")
+		t.Error("a write of its own counts as the former primary's")
 	}
 
 	var stream bytes.Buffer

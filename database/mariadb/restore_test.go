@@ -43,7 +43,7 @@ func TestRestore(t *testing.T) {
 	p.Restore(b.backUp(), database.ErrNoAncestor)
 	p.Restore(a.backUp("--databases-exclude=shop"), mysqlbase.ErrPartial)
 	has("a,b")
-	t.Log("the log since the backup has a write from b's own time as the writer")
+	t.Log("the log since the backup has a write from b's own time as the primary")
 	a.do("SET server_id = 2", "INSERT INTO shop.orders (id, who) VALUES (0, 'own')", "SET server_id = 1")
 	p.Restore(old, nil)
 	if has("own,a"); b.get("SELECT @@global.server_id") != "2" {

@@ -89,12 +89,12 @@ func TestCopy(t *testing.T) {
 		t.Errorf("broken copies stay: %v", left)
 	}
 	if err := a.copyTo(a, 0); err == nil || !strings.Contains(err.Error(), "is writable") {
-		t.Errorf("the writer's data are replaced: %v", err)
+		t.Errorf("the primary's data are replaced: %v", err)
 	}
 	// Server.Replace first waits for a session, which would hide the missed look.
 	receive := func() error { return errors.New("it takes a copy") }
 	if err := a.host.Rebuilder.Replace(a.ctx(), pausedServer{a.Server, a.hang()}, a.probe.data.exchange(), receive); err == nil || !strings.Contains(err.Error(), "is writable") {
-		t.Errorf("the data of a writer that misses a look are replaced: %v", err)
+		t.Errorf("the data of a primary that misses a look are replaced: %v", err)
 	}
 
 	must(t, os.WriteFile(a.dir+"/data/mysql_upgrade_info", []byte("10.6.1-MariaDB"), 0o644))

@@ -14,12 +14,12 @@ func TestWhoKeepsTheDefaultServerID(t *testing.T) {
 		logs, written string
 		keeps         bool
 	}{
-		"a writer with a log":    {plan: Plan{Data: true}, logs: "ON", keeps: true},
-		"that one as a replica":  {logs: "ON", written: "1", keeps: true},
-		"a writer without a log": {plan: Plan{Data: true}, logs: "OFF"},
-		"the second server":      {logs: "ON"},
-		"a clone of the writer":  {plan: Plan{Replaced: true}, logs: "ON", written: "1"},
-		"a plan with an id":      {plan: Plan{Data: true, ID: 7}, logs: "ON"},
+		"a primary with a log":    {plan: Plan{Data: true}, logs: "ON", keeps: true},
+		"that one as a replica":   {logs: "ON", written: "1", keeps: true},
+		"a primary without a log": {plan: Plan{Data: true}, logs: "OFF"},
+		"the second server":       {logs: "ON"},
+		"a clone of the primary":  {plan: Plan{Replaced: true}, logs: "ON", written: "1"},
+		"a plan with an id":       {plan: Plan{Data: true, ID: 7}, logs: "ON"},
 	} {
 		f := facts{set: map[string]string{"server_id": "1", "log_bin": c.logs}}
 		got := wanted(c.plan, f, settingsText{values: map[string]string{"server_id": c.written}})[0]

@@ -45,7 +45,7 @@ func TestWhatACrashCutsIsKept(t *testing.T) {
 		forked       bool
 		waiting      []string
 	}{
-		{"its partner took over", "ROW", true, []string{"'first' /* " + strings.Repeat("x", 5000) + " */", "'second'"}},
+		{"its standby took over", "ROW", true, []string{"'first' /* " + strings.Repeat("x", 5000) + " */", "'second'"}},
 		{"no fork is known", "STATEMENT", false, []string{"'third'"}},
 		{"only heartbeats, as rows", "ROW", true, nil},
 		{"only heartbeats, as statements", "MIXED", false, nil},

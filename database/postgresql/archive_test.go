@@ -116,7 +116,7 @@ func TestTheNextPrimaryArchivesTheBacklog(t *testing.T) {
 			s.fills(b, first)
 			a.followsAsItIs(b)
 			if kept := a.keptFolders(); len(kept) > 0 {
-				t.Errorf("the former writer reports a gap: %q", kept)
+				t.Errorf("the former primary reports a gap: %q", kept)
 			}
 		})
 	}

@@ -73,7 +73,7 @@ func TestAFullServerIsSteered(t *testing.T) {
 	_, err = b.CommitHeartbeat(b.ctx(), heartbeat(1))
 	must(t, err)
 	const data = "SELECT (SELECT string_agg(who, '') FROM public.orders) || count(*) FROM public.large"
-	a.await("it has the writer's data", func() bool { return a.get(data) == "b5000" })
+	a.await("it has the primary's data", func() bool { return a.get(data) == "b5000" })
 	if p, err := b.Progress(b.ctx()); err != nil || !p.Waits {
 		t.Errorf("the meter says %+v, %v", p, err)
 	}
@@ -226,7 +226,7 @@ func TestABusyCheckpointer(t *testing.T) {
 	must(t, a.Fix(a.ctx()))
 	orders.more(20)
 
-	t.Log("no wait is cancelled once there is a partner again")
+	t.Log("no wait is cancelled once there is a standby again")
 	must(t, a.conns.with(func(c *session, ctx context.Context) error {
 		return a.pg.exclusively(ctx, func() error { return a.replication.sync.setNames(ctx, c, standbys.Nobody) })
 	})(a.ctx()))
@@ -234,7 +234,7 @@ func TestABusyCheckpointer(t *testing.T) {
 	count := orders.count()
 	time.Sleep(releaseAfter)
 	if orders.count() > count+2 { // two answers may have been on their way
-		t.Error("commits end without the partner")
+		t.Error("commits end without the standby")
 	}
 }
 

@@ -15,7 +15,7 @@ func TestDetachedServersAreOrdinary(t *testing.T) {
 	a.do("CREATE TABLE public.later ()") // no standby receives now
 	b.detach(false)
 	if b.check().Acknowledges {
-		t.Error("the standby still connects as the partner")
+		t.Error("the replica still connects as the standby")
 	}
 	a.restartsAs(true)
 	b.restartsAs(false)

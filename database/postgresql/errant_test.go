@@ -58,7 +58,7 @@ func (n *node) rejoin(primary *node) {
 	n.t.Helper()
 	must(n.t, n.Follow(n.ctx(), primary.peer, false))
 	const orders = "SELECT string_agg(id || who, ' ' ORDER BY id) FROM public.orders"
-	n.await("it has the writer's orders", func() bool { return n.get(orders) == primary.get(orders) })
+	n.await("it has the primary's orders", func() bool { return n.get(orders) == primary.get(orders) })
 }
 
 // TestARewindKeepsWhatItRemoves: the former writer and a third member both have commits that the
@@ -80,7 +80,8 @@ func TestARewindKeepsWhatItRemoves(t *testing.T) {
 	b.leave()
 	must(t, long.Do(a.ctx(), "COMMIT"))
 	a.unconfirmed("INSERT INTO public.orders SELECT i, 'a' FROM generate_series(1001, 1100) AS i", "DELETE FROM public.orders WHERE id = 1")
-	third.await("it is ahead of the partner", func() bool { return third.get("SELECT min(id) FROM public.orders") == "1001" })
+	third.await("it is ahead of the standby",
+		func() bool { return third.get("SELECT min(id) FROM public.orders") == "1001" })
 	must(t, a.Kill(a.ctx()))
 	fork := b.check().Position
 	b.takeOver()
@@ -101,7 +102,7 @@ func TestARewindKeepsWhatItRemoves(t *testing.T) {
 		}
 	}
 
-	t.Log("the third member returns when the former writer is the partner, and the ledger has forgotten the fork")
+	t.Log("the third member returns when the former primary is the standby, and the ledger has forgotten the fork")
 	b.Expect(dbstate.Expected{Fork: fork})
 	must(t, errors.Join(a.Follow(a.ctx(), b.peer, true), b.EnableSync(b.ctx(), a.peer)))
 	third.rejoin(b)
@@ -223,7 +224,7 @@ func TestAFormerPrimaryIsComparedBeforeItReadsTheArchive(t *testing.T) {
 			must(t, os.Remove(archive+"/full"))
 			b.takeOver()
 			if !b.readsArchive() {
-				t.Error("the new writer's restore_command is lost")
+				t.Error("the new primary's restore_command is lost")
 			}
 			b.do("INSERT INTO public.orders SELECT i, 'b' FROM generate_series(3, 2000) AS i")
 			b.awaitFile(archive + "/" + b.switchLog())

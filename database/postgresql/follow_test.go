@@ -22,7 +22,7 @@ func lonely(t *testing.T, settings ...string) (a, b *node, there int, waiting *c
 	before.more(10)
 	before.stop()
 	b.do("ALTER SYSTEM SET primary_conninfo = ''", "SELECT pg_reload_conf()")
-	a.await("the partner is gone", func() bool { return len(a.check().Answering) == 0 })
+	a.await("the standby is gone", func() bool { return len(a.check().Answering) == 0 })
 	there, err := strconv.Atoi(a.get("SELECT count(*) FROM public.orders"))
 	must(t, err)
 	waiting = a.shop(4)
@@ -55,11 +55,11 @@ func TestOldPrimaryReturns(t *testing.T) {
 
 			must(t, a.Start(a.ctx(), database.Replica))
 			if n := a.get("SELECT count(*) FROM public.orders"); n != fmt.Sprint(there+4) {
-				t.Fatalf("%s orders are on the former writer, not the 4 that waited and %d before", n, there)
+				t.Fatalf("%s orders are on the former primary, not the 4 that waited and %d before", n, there)
 			}
 			a.followAndNeverAskForACopy(b.peer)
 			must(t, b.EnableSync(b.ctx(), a.peer))
-			a.await("it has what the writer has", func() bool {
+			a.await("it has what the primary has", func() bool {
 				return a.get("SELECT count(*) FROM public.orders") == fmt.Sprint(there+1) && a.get("SELECT count(*) FROM public.orders WHERE who = 'b'") == "1"
 			})
 			if now, err := os.ReadFile(a.pg.data().Path("postgresql.conf")); string(now) != string(settings) {
@@ -109,7 +109,7 @@ func TestErrant(t *testing.T) {
 		t.Run(row.name, func(t *testing.T) {
 			a, b := newPair(t)
 			b.do("ALTER SYSTEM SET primary_conninfo = ''", "SELECT pg_reload_conf()")
-			a.await("the partner is gone", func() bool { return len(a.check().Answering) == 0 })
+			a.await("the standby is gone", func() bool { return len(a.check().Answering) == 0 })
 			row.do(a)
 			b.takeOver()
 			b.do("INSERT INTO public.orders VALUES (5000000, 'b')")

@@ -103,7 +103,8 @@ func TestCommitsAndStalls(t *testing.T) {
 	})
 	a.change("ALTER SYSTEM SET synchronous_standby_names = '" + standbys.Nobody + "'")
 	must(t, holder.Do(a.ctx(), "CHECKPOINT", "ROLLBACK"))
-	if s := a.sees("the wait for the partner", func(s dbstate.State) bool { return s.Stall.On == dbstate.OnStandby }); s.Commits != before {
+	if s := a.sees("the wait for the standby",
+		func(s dbstate.State) bool { return s.Stall.On == dbstate.OnStandby }); s.Commits != before {
 		t.Error("a commit that waits counts")
 	}
 	must(t, a.DisableSync(a.ctx()))

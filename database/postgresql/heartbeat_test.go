@@ -50,7 +50,7 @@ func TestHeartbeat(t *testing.T) {
 	at, err := a.CommitHeartbeat(a.ctx(), heartbeat(1))
 	must(t, err)
 	if !b.received(at) {
-		t.Error("a heartbeat is confirmed, and the partner lacks it")
+		t.Error("a heartbeat is confirmed, and the standby lacks it")
 	}
 	b.await("it is applied", func() bool { return b.lastHeartbeat() == heartbeat(1) })
 	if _, err := b.CommitHeartbeat(b.ctx(), heartbeat(2)); err == nil {
@@ -61,7 +61,7 @@ func TestHeartbeat(t *testing.T) {
 	}
 
 	b.do("ALTER SYSTEM SET primary_conninfo = ''", "SELECT pg_reload_conf()")
-	a.await("the partner is gone", func() bool { return len(a.check().Answering) == 0 })
+	a.await("the standby is gone", func() bool { return len(a.check().Answering) == 0 })
 	ended := a.heartbeatInVain(a.ctx(), 2)
 	a.do("SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'")
 	if err := <-ended; !errors.Is(err, database.ErrUnconfirmed) {
@@ -78,7 +78,7 @@ func TestHeartbeat(t *testing.T) {
 	at, err = a.CommitHeartbeat(a.ctx(), heartbeat(4)) // it waits no more than a client's commit
 	must(t, err)
 	if b.received(at) {
-		t.Error("the partner is away, and has received a heartbeat")
+		t.Error("the standby is away, and has received a heartbeat")
 	}
 	must(t, a.Fix(a.ctx()))
 
@@ -87,7 +87,7 @@ func TestHeartbeat(t *testing.T) {
 	brief, giveUp = context.WithTimeout(a.ctx(), time.Second)
 	defer giveUp()
 	if err := a.Demote(brief, true); err == nil {
-		t.Fatal("a planned move closes the writer, though its partner is away")
+		t.Fatal("a planned move closes the primary, though its standby is away")
 	}
 	must(t, a.Demote(a.ctx(), false))
 	if err := <-ended; err == nil {
@@ -98,10 +98,10 @@ func TestHeartbeat(t *testing.T) {
 	must(t, err)
 	must(t, a.Start(a.ctx(), database.Replica))
 	if a.received(at) {
-		t.Error("the former writer has a heartbeat of the new one")
+		t.Error("the former primary has a heartbeat of the new one")
 	}
 	must(t, a.Follow(a.ctx(), b.peer, true))
-	a.await("it has the new writer's heartbeat",
+	a.await("it has the new primary's heartbeat",
 		func() bool { return a.received(at) && a.lastHeartbeat() == heartbeat(6) })
 	if now := a.check().Copy; now != copyID || now == "" || now == b.check().Copy {
 		t.Errorf("the copy was %q, and is %q after a rewind", copyID, now)

@@ -68,7 +68,7 @@ func named(s dbstate.State, words string) dbstate.Problem {
 // settles does what the two keepers do, until the partner answers and nothing is left to mend.
 func settles(a, b *node) {
 	a.t.Helper()
-	a.sees("the partner answers", func(s dbstate.State) bool {
+	a.sees("the standby answers", func(s dbstate.State) bool {
 		if p := b.Check(b.ctx()); p.Up && (!p.Acknowledges || !p.Connected) {
 			must(a.t, b.Follow(b.ctx(), a.peer, true))
 			return false
@@ -118,7 +118,7 @@ func TestACopyOfTheStandby(t *testing.T) {
 		t.Error("a snapshot has the password")
 	}
 
-	t.Log("with the password it takes the place of a partner that is down, until the next look")
+	t.Log("with the password it takes the place of a standby that is down, until the next look")
 	password, err := a.conns.password(a.ctx())
 	must(t, err)
 	must(t, b.process.Shutdown(b.ctx()))
@@ -127,7 +127,7 @@ func TestACopyOfTheStandby(t *testing.T) {
 	must(t, x.Start(x.ctx(), database.Replica))
 	s := a.sees("the copy is found", func(s dbstate.State) bool { return impersonated(s) })
 	if len(s.Answering) > 0 || s.Unsure == "" {
-		t.Errorf("with a copy in the partner's place: %+v", s)
+		t.Errorf("with a copy in the standby's place: %+v", s)
 	}
 	a.sees("the copy is evicted", func(s dbstate.State) bool { return s.Acks.Evicted != 0 })
 	orders := a.shop(2)
@@ -139,15 +139,15 @@ func TestACopyOfTheStandby(t *testing.T) {
 	settles(a, b)
 	orders.more(10)
 
-	t.Log("a standby beside the partner, under its new name, drives it nowhere")
+	t.Log("a replica beside the standby, under its new name, drives it nowhere")
 	x.do("ALTER SYSTEM SET primary_slot_name = ''", "ALTER SYSTEM SET primary_conninfo = "+pgsql.Quote(conninfo(a.peer, b.ownName())), "SELECT pg_reload_conf()")
 	s = a.sees("the copy is found", func(s dbstate.State) bool { return named(s, "under the synchronous standby's name").Warns })
 	if impersonated(s) || len(s.Answering) != 1 || s.Unsure == "" {
-		t.Errorf("with a copy beside the partner: %+v", s)
+		t.Errorf("with a copy beside the standby: %+v", s)
 	}
 	settles(a, b)
 	if b.pg.data().Note().RunID != runID || a.slots() != b.get("current_setting('primary_slot_name')") {
-		t.Errorf("the partner's life was %s and is %s; the slots are %s", runID, b.pg.data().Note().RunID, a.slots())
+		t.Errorf("the standby's life was %s and is %s; the slots are %s", runID, b.pg.data().Note().RunID, a.slots())
 	}
 
 	t.Log("a standby that takes only its slot doesn't keep it out")
@@ -161,11 +161,11 @@ func TestACopyOfTheStandby(t *testing.T) {
 	settles(a, b)
 	orders.more(10)
 
-	t.Log("nor does a namesake keep a writer that is alone from pairing")
+	t.Log("nor does a namesake keep a primary that is alone from pairing")
 	must(t, a.DisableSync(a.ctx()))
 	a.Expect(dbstate.Expected{Members: []dbstate.Peer{b.peer}})
 	x.do("ALTER SYSTEM SET primary_conninfo = "+pgsql.Quote(conninfo(a.peer, b.ownName())), "SELECT pg_reload_conf()")
-	b.sees("the partner notices", func(s dbstate.State) bool { return !s.Acknowledges })
+	b.sees("the standby notices", func(s dbstate.State) bool { return !s.Acknowledges })
 	must(t, b.Follow(b.ctx(), a.peer, true))
 	must(t, a.EnableSync(a.ctx(), b.peer))
 	orders.more(10)
@@ -192,12 +192,12 @@ func TestABackupOfAnEarlierReleasesStandby(t *testing.T) {
 	x := b.backup("x")
 	orders := a.shop(2)
 
-	t.Log("while the writer's daemon is the old one, the name stays")
+	t.Log("while the primary's daemon is the old one, the name stays")
 	must(t, b.Follow(b.ctx(), a.peer, true))
 	if b.get("current_setting('primary_conninfo')") != source {
-		t.Fatal("the partner has changed its connection by itself")
+		t.Fatal("the standby has changed its connection by itself")
 	}
-	t.Log("while the partner's daemon is the old one, its name counts")
+	t.Log("while the standby's daemon is the old one, its name counts")
 	a.Expect(dbstate.Expected{Standby: b.peer, Members: []dbstate.Peer{b.peer}})
 	a.sees("the name should change", func(s dbstate.State) bool { return named(s, "restored from its backup").Fixable })
 	must(t, a.Fix(a.ctx()))
@@ -208,7 +208,7 @@ func TestABackupOfAnEarlierReleasesStandby(t *testing.T) {
 
 	settles(a, b)
 	if b.pg.data().Note().RunID != runID || b.ownName() == old || b.pg.data().PasswordExposed() {
-		t.Fatalf("the partner is %s in the life %s", b.ownName(), b.pg.data().Note().RunID)
+		t.Fatalf("the standby is %s in the life %s", b.ownName(), b.pg.data().Note().RunID)
 	}
 	must(t, b.process.Shutdown(b.ctx()))
 	must(t, x.pg.autoconf().Configure(autoconf.Set("primary_slot_name", ""))) // its slot is gone

@@ -54,7 +54,7 @@ func TestASlotWithoutFailoverIsNamed(t *testing.T) {
 	}
 	a.do("SELECT pg_create_logical_replication_slot('plain', 'test_decoding')")
 	if p := a.slotProblem(); !strings.HasSuffix(p.Text, ": plain") || p.Breaks || p.LostByMove {
-		t.Errorf("the writer reports %+v", p)
+		t.Errorf("the primary reports %+v", p)
 	}
 	must(t, a.Demote(a.ctx(), false))
 	b.takeOver()
@@ -63,7 +63,7 @@ func TestASlotWithoutFailoverIsNamed(t *testing.T) {
 	must(t, a.Fix(a.ctx()))
 	left := func(p dbstate.Problem) bool { return strings.Contains(p.Remedy, "pg_drop_replication_slot('plain')") }
 	if problems := a.Check(a.ctx()).Problems; !slices.ContainsFunc(problems, left) {
-		t.Errorf("the former writer dropped its slot, or doesn't name it: %+v", problems)
+		t.Errorf("the former primary dropped its slot, or doesn't name it: %+v", problems)
 	}
 }
 
@@ -113,7 +113,7 @@ func TestAFailoverSlotSurvivesMoves(t *testing.T) {
 	for move := range 3 {
 		primary.slotProblem()
 		if gate, slot := primary.get("current_setting('synchronized_standby_slots')"), standby.get("current_setting('primary_slot_name')"); gate != slot {
-			t.Errorf("consumers wait for %q, and the partner has the slot %q", gate, slot)
+			t.Errorf("consumers wait for %q, and the standby has the slot %q", gate, slot)
 		}
 		want = append(want, strconv.Itoa(move))
 		primary.do(fmt.Sprintf("INSERT INTO public.orders VALUES (%d)", move))
@@ -123,7 +123,8 @@ func TestAFailoverSlotSurvivesMoves(t *testing.T) {
 		must(t, standby.Start(standby.ctx(), database.Replica))
 		must(t, standby.Follow(standby.ctx(), primary.peer, true))
 		must(t, primary.EnableSync(primary.ctx(), standby.peer))
-		standby.await("the former writer has a copy", func() bool { return standby.slotProblem().Text == "" && standby.hasCopyOf("cdc") })
+		standby.await("the former primary has a copy",
+			func() bool { return standby.slotProblem().Text == "" && standby.hasCopyOf("cdc") })
 	}
 	primary.slotProblem()
 	must(t, standby.Kill(standby.ctx()))

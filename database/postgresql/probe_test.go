@@ -31,11 +31,11 @@ func TestTheNextCheckShowsIt(t *testing.T) {
 	own := a.get("current_setting('synchronous_standby_names')")
 	for _, names := range []string{"", "*", "ANY 1 (" + own + ", other)", own + ", other", "other", pgsql.Ident(standbys.StandbyPrefix + "OTHER")} {
 		if a.change("ALTER SYSTEM SET synchronous_standby_names = " + pgsql.Quote(names)).Waits {
-			t.Errorf("%q counts as the wait for the partner", names)
+			t.Errorf("%q counts as the wait for the standby", names)
 		}
 	}
 	if !a.change("ALTER SYSTEM SET synchronous_standby_names = " + pgsql.Quote(own)).Waits {
-		t.Error("the wait for the partner doesn't count")
+		t.Error("the wait for the standby doesn't count")
 	}
 
 	t.Log("a setting of solevip's own role hides nothing")
@@ -45,7 +45,7 @@ func TestTheNextCheckShowsIt(t *testing.T) {
 	}
 	must(t, a.Promote(a.ctx(), true))
 	if s := a.change(); !s.Waits || a.awaited() != b.ownName() {
-		t.Errorf("the wait for the partner isn't on again: %+v", s)
+		t.Errorf("the wait for the standby isn't on again: %+v", s)
 	}
 
 	t.Log("a session keeps its role's setting")
@@ -99,7 +99,8 @@ func TestAStandbyThatDoesNotApply(t *testing.T) {
 		b.sees(words, func(s dbstate.State) bool { return !s.Applying && named(s, words).Text != "" })
 	}
 	b.change("ALTER SYSTEM SET recovery_min_apply_delay = '1h'")
-	b.sees("a delay ends the partnership", func(s dbstate.State) bool { return named(s, "recovery_min_apply_delay").Breaks })
+	b.sees("a delay ends the standby role",
+		func(s dbstate.State) bool { return named(s, "recovery_min_apply_delay").Breaks })
 	b.change("ALTER SYSTEM RESET recovery_min_apply_delay")
 
 	reader, err := b.client(b.ctx())

@@ -90,7 +90,7 @@ func TestALogThatEndsInsideARecord(t *testing.T) {
 	must(t, err)
 	defer c.Drop()
 	must(t, c.Do(a.ctx(), "BEGIN")) // the end of a transaction would have the rest flushed
-	a.await("the partner has part of a record", func() bool {
+	a.await("the standby has part of a record", func() bool {
 		must(t, c.Do(a.ctx(), "SELECT pg_logical_emit_message(false, 'test', repeat('x', 100000))"))
 		time.Sleep(300 * time.Millisecond) // the WAL writer's turn
 		return b.get("SELECT (pg_last_wal_receive_lsn() - '0/0') % 8192 = 0 AND pg_last_wal_receive_lsn() > pg_last_wal_replay_lsn()") == "true"

@@ -58,7 +58,7 @@ func TestRestore(t *testing.T) {
 
 	t.Log("only the archive has the log since the backup, and a recovery target is dropped")
 	last := a.get("pg_walfile_name(pg_switch_wal())")
-	a.await("the writer has deleted that log", func() bool {
+	a.await("the primary has deleted that log", func() bool {
 		a.do("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE NOT active", "SELECT pg_switch_wal()", "CHECKPOINT")
 		_, err := os.Stat(a.pg.data().WALPath(last))
 		return err != nil

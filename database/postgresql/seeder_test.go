@@ -67,11 +67,11 @@ func TestCopy(t *testing.T) {
 		t.Errorf("broken copies stay: %v", left)
 	}
 	if err := a.copyTo(a, 0); err == nil || !strings.Contains(err.Error(), "is writable") {
-		t.Errorf("the writer's data are replaced: %v", err)
+		t.Errorf("the primary's data are replaced: %v", err)
 	}
 	a.holdUp(2 * checkTime)
 	if err := a.Replace(a.ctx(), strings.NewReader("")); err == nil || !strings.Contains(err.Error(), "is writable") {
-		t.Errorf("the data of a writer that misses a look are replaced: %v", err)
+		t.Errorf("the data of a primary that misses a look are replaced: %v", err)
 	}
 	runID := b.check().RunID
 	must(t, a.copyTo(b, 0))

@@ -115,7 +115,7 @@ func TestALimitIsLoweredByASwitchover(t *testing.T) {
 	must(t, a.Demote(a.ctx(), true))
 	b.takeOver()
 	if got := b.setting("max_connections"); got.Value != "50" || got.Pending || !b.check().Writable {
-		t.Fatalf("the new writer: %+v", got)
+		t.Fatalf("the new primary: %+v", got)
 	}
 	must(t, a.Start(a.ctx(), database.Replica))
 	must(t, a.Follow(a.ctx(), b.peer, true))
@@ -124,7 +124,7 @@ func TestALimitIsLoweredByASwitchover(t *testing.T) {
 	a.await("it has both rows", func() bool { return a.get("SELECT count(*) FROM public.orders") == "2" })
 	a.restartReadOnly()
 	if got := a.setting("max_connections"); got.Value != "50" || got.Pending {
-		t.Errorf("the former writer: %+v", got)
+		t.Errorf("the former primary: %+v", got)
 	}
 }
 

@@ -51,7 +51,7 @@ func TestASlotKeepsTheLogUpToItsLimit(t *testing.T) {
 	must(t, b.Follow(b.ctx(), a.peer, true))
 	must(t, a.EnableSync(a.ctx(), b.peer))
 	if got, want := a.slots(), slots.NameFor(b.pg.data().Note().RunID); got != want {
-		t.Errorf("the writer has the slots %q, want %q", got, want)
+		t.Errorf("the primary has the slots %q, want %q", got, want)
 	}
 }
 
@@ -65,7 +65,7 @@ func TestANewPrimaryKeepsTheLogForTheOldOne(t *testing.T) {
 	must(t, a.Follow(a.ctx(), b.peer, true))
 	must(t, b.EnableSync(b.ctx(), a.peer))
 	if old, now := a.slots(), b.slots(); old != "" || now != slots.NameFor(a.pg.data().Note().RunID) {
-		t.Errorf("the standby has the slots %q, and the writer %q", old, now)
+		t.Errorf("the standby has the slots %q, and the primary %q", old, now)
 	}
 }
 
@@ -78,6 +78,6 @@ func TestNoSlotWithoutALimit(t *testing.T) {
 	must(t, b.Start(b.ctx(), database.Replica))
 	must(t, b.Follow(b.ctx(), a.peer, true))
 	if got := a.slots(); got != "" {
-		t.Errorf("the writer has the slots %q", got)
+		t.Errorf("the primary has the slots %q", got)
 	}
 }

@@ -46,7 +46,7 @@ func (n *node) followsAsItIs(primary *node) {
 	must(n.t, n.Start(n.ctx(), database.Replica))
 	must(n.t, n.Follow(n.ctx(), primary.peer, true))
 	if n.pg.data().Note().RunID != runID {
-		n.t.Error("the former writer was rewound")
+		n.t.Error("the former primary was rewound")
 	}
 }
 
@@ -132,7 +132,7 @@ func TestADrain(t *testing.T) {
 	brief, cancel := context.WithTimeout(a.ctx(), 300*time.Millisecond)
 	defer cancel()
 	if watch.AwaitApplied(brief) == nil {
-		t.Error("a paused partner has applied everything")
+		t.Error("a paused standby has applied everything")
 	}
 	b.do("SELECT pg_wal_replay_resume()")
 	brief, cancel = context.WithTimeout(a.ctx(), 3*time.Second)
@@ -165,7 +165,7 @@ func TestADrain(t *testing.T) {
 	defer again.Close()
 	must(t, again.AwaitApplied(a.ctx()))
 	if b.get("SELECT who FROM public.orders WHERE id = -1") != "idle" {
-		t.Error("the partner hasn't applied the last commit")
+		t.Error("the standby hasn't applied the last commit")
 	}
 	must(t, a.Demote(a.within(), true))
 }
@@ -194,7 +194,7 @@ func TestATakeOverEndsWhatBlocksIt(t *testing.T) {
 		t.Errorf("it has begun the archive's timeline: %q", text)
 	}
 
-	t.Log("the former writer follows, and takes over while it is in the command")
+	t.Log("the former primary follows, and takes over while it is in the command")
 	must(t, a.pg.autoconf().Configure(autoconf.Set("restore_command", "sleep 60")))
 	must(t, a.Start(a.ctx(), database.Replica))
 	must(t, a.Follow(a.within(), b.peer, true))

@@ -105,7 +105,7 @@ func TestWhyADatabaseTakesNoWrites(t *testing.T) {
 		"a heartbeat fits on the full disk":  {func(s *site) { s.Primary.FullDisk = "/data" }, "", "", false},
 		"only the heartbeat is late":         {func(s *site) { s.Primary.HasHeartbeat, s.Primary.Committing = false, true }, "", "", false},
 		"a backup holds its lock":            {func(s *site) { s.Primary.HasHeartbeat, s.Primary.HindranceCode = false, problem.WritesHeldUp }, "", "", false},
-		"a disk that hangs silences the partner": {func(s *site) {
+		"a disk that hangs silences the standby": {func(s *site) {
 			s.Primary.HasHeartbeat, s.Primary.Answered, s.Primary.HindranceCode, s.Primary.Hindrance = false, false, problem.WritesHang, "its storage"
 		}, problem.WritesHang, "its storage", true},
 		"commits wait": {func(s *site) { s.Primary.HasHeartbeat, s.Primary.Answered = false, false }, problem.CommitsWait, "wait for db2", true},
@@ -119,7 +119,7 @@ func TestWhyADatabaseTakesNoWrites(t *testing.T) {
 		"it has closed for a move":  {func(s *site) { s.down, s.Primary.Writable = "db", false }, problem.DatabaseSettling, "", true},
 		"the only copy is off":      {func(s *site) { s.alone(); s.off = []string{"db1"} }, problem.DatabasePrimaryGone, "only db1 has all committed writes, and that node is powered off", false},
 		"both copies are gone":      {func(s *site) { s.silent = []string{"db1", "db2"} }, problem.DatabasePrimaryGone, "only db1 and db2", false},
-		"the partner can take over": {func(s *site) { s.off = []string{"db1"} }, problem.DatabaseSettling, "", true},
+		"the standby can take over": {func(s *site) { s.off = []string{"db1"} }, problem.DatabaseSettling, "", true},
 	} {
 		t.Run(name, func(t *testing.T) { row.check(t, Watch.Down) })
 	}
@@ -165,7 +165,7 @@ func TestWhyNoStandbyCanTakeOver(t *testing.T) {
 		"it can't fence":           {func(s *site) { s.Standby.Obstacle = "no path" }, problem.FencePathBroken, "db2 can't fence db1", false},
 		"it is on standby":         {func(s *site) { s.Obstacle = "db2 is on standby" }, problem.NodeIneligible, "standby", false},
 		"the database is detached": {func(s *site) { s.alone(); s.group.Data.DetachedBy = "ann" }, problem.Detached, "detached", false},
-		"the writer is closed":     {func(s *site) { s.Primary.Writable = false }, problem.ServerClosed, "db1", true},
+		"the primary is closed":    {func(s *site) { s.Primary.Writable = false }, problem.ServerClosed, "db1", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			row.check(t, func(w Watch, now time.Duration, c Case) problem.Problem {

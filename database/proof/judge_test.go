@@ -29,40 +29,57 @@ var scenarios = []struct {
 	why    string
 	pairs  bool
 }{
-	{"the writer's log is off", func(p *Pair) { p.Primary.Breaks = "its log is off" }, Broken, "db1: its log is off", false},
-	{"the partner has a filter", func(p *Pair) { p.Standby.Breaks = "it has a filter" }, Broken, "db2: it has a filter", false},
-	{"the partner's copy was made by hand", func(p *Pair) { p.Standby.Trusted = false }, Broken, "db2 needs a rebuild", false},
+	{"the primary's log is off", func(p *Pair) { p.Primary.Breaks = "its log is off" }, Broken, "db1: its log is off",
+		false},
+	{"the standby has a filter", func(p *Pair) { p.Standby.Breaks = "it has a filter" }, Broken, "db2: it has a filter",
+		false},
+	{"the standby's copy was made by hand", func(p *Pair) { p.Standby.Trusted = false }, Broken, "db2 needs a rebuild",
+		false},
 	{"somebody changed the wait", func(p *Pair) { p.Primary.Waits = false }, Broken, "don't wait for db2", true},
-	{"a backup of the partner acknowledges", func(p *Pair) { p.Primary.ForeignReplica = "10.0.0.9" }, Broken, "10.0.0.9", true},
+	{"a backup of the standby acknowledges", func(p *Pair) { p.Primary.ForeignReplica = "10.0.0.9" }, Broken,
+		"10.0.0.9", true},
 	{"acknowledged heartbeats don't arrive", func(p *Pair) { p.Primary.Applied = 109 }, Broken, "has not received the last 10 s", true},
 
-	{"the partner isn't connected", func(p *Pair) { p.Primary.Answered = false }, Silent, "db2 has stopped acknowledging them", true},
+	{"the standby isn't connected", func(p *Pair) { p.Primary.Answered = false }, Silent,
+		"db2 has stopped acknowledging them", true},
 	{"waiting commits are killed", func(p *Pair) { p.Primary.Unanswered = true }, Silent, "db2 has stopped acknowledging them", true},
-	{"the partner says that it isn't connected", func(p *Pair) { p.Standby.Receiving = false }, Silent, "is not replicating from db1", false},
-	{"the partner follows another server", func(p *Pair) { p.Standby.Source = "" }, Silent, "is not replicating from db1", false},
+	{"the standby says that it isn't connected", func(p *Pair) { p.Standby.Receiving = false }, Silent,
+		"is not replicating from db1", false},
+	{"the standby follows another server", func(p *Pair) { p.Standby.Source = "" }, Silent,
+		"is not replicating from db1", false},
 
-	{"the partner's daemon is silent", func(p *Pair) { p.Standby.Fresh = false }, Unproved, "db2 has not reported", false},
-	{"the writer's daemon is silent", func(p *Pair) { p.Primary.Fresh = false }, Unproved, "db1 has not reported",
+	{"the standby's daemon is silent", func(p *Pair) { p.Standby.Fresh = false }, Unproved, "db2 has not reported",
+		false},
+	{"the primary's daemon is silent", func(p *Pair) { p.Primary.Fresh = false }, Unproved, "db1 has not reported",
 		true},
-	{"the partner has not reported yet", func(p *Pair) { p.Standby.Reports, p.Standby.Facts = false, Facts{} },
+	{"the standby has not reported yet", func(p *Pair) { p.Standby.Reports, p.Standby.Facts = false, Facts{} },
 		Unproved, "is starting", true},
-	{"the partner's server hangs", func(p *Pair) { p.Standby.Up = false }, Unproved, "server of db2 is not responding", false},
-	{"the partner has not looked since the pairing", func(p *Pair) { p.Standby.Serial-- }, Unproved, "db2 has not reported yet that synchronous", true},
-	{"the writer has not looked since the pairing", func(p *Pair) { p.Primary.Serial-- }, Unproved, "db1 has not reported yet that synchronous", true},
-	{"the partner's server has restarted", func(p *Pair) { p.Standby.RunID = "other" }, Unproved, "has restarted",
+	{"the standby's server hangs", func(p *Pair) { p.Standby.Up = false }, Unproved, "server of db2 is not responding",
+		false},
+	{"the standby has not looked since the pairing", func(p *Pair) { p.Standby.Serial-- }, Unproved,
+		"db2 has not reported yet that synchronous", true},
+	{"the primary has not looked since the pairing", func(p *Pair) { p.Primary.Serial-- }, Unproved,
+		"db1 has not reported yet that synchronous", true},
+	{"the standby's server has restarted", func(p *Pair) { p.Standby.RunID = "other" }, Unproved, "has restarted",
 		true},
 	{"a killed commit isn't confirmed yet", func(p *Pair) { p.Primary.Unsure = "a wait was ended" }, Unproved, "db1: a wait was ended", true},
-	{"the partner's table can't be read", func(p *Pair) { p.Standby.Unsure = "no table" }, Unproved, "db2: no table", true},
-	{"the writer is closed", func(p *Pair) { p.Primary.Writable = false }, Unproved, "read-only", true},
-	{"the writer's disk hangs", func(p *Pair) { p.Primary.HasHeartbeat = false }, Unproved, "does not commit", true},
-	{"the partner doesn't acknowledge", func(p *Pair) { p.Standby.Acknowledges = false }, Unproved, "not synchronously", false},
-	{"the partner's applier is paused", func(p *Pair) { p.Standby.Applying = false }, Unproved, "replay is stopped", true},
-	{"the partner's applier waits for a lock", func(p *Pair) { p.Standby.Advancing, p.Standby.Applied = false, 96 }, Unproved, "4 s behind, and is not advancing", true},
-	{"the partner is far behind", func(p *Pair) { p.Standby.Applied = 60 }, Unproved, "40 s behind", true},
-	{"the partner has another database's heartbeat", func(p *Pair) { p.Standby.Data = "E" }, Unproved, "not replayed a heartbeat write from db1", true},
+	{"the standby's table can't be read", func(p *Pair) { p.Standby.Unsure = "no table" }, Unproved, "db2: no table",
+		true},
+	{"the primary is closed", func(p *Pair) { p.Primary.Writable = false }, Unproved, "read-only", true},
+	{"the primary's disk hangs", func(p *Pair) { p.Primary.HasHeartbeat = false }, Unproved, "does not commit", true},
+	{"the standby doesn't acknowledge", func(p *Pair) { p.Standby.Acknowledges = false }, Unproved, "not synchronously",
+		false},
+	{"the standby's applier is paused", func(p *Pair) { p.Standby.Applying = false }, Unproved, "replay is stopped",
+		true},
+	{"the standby's applier waits for a lock", func(p *Pair) { p.Standby.Advancing, p.Standby.Applied = false, 96 },
+		Unproved, "4 s behind, and is not advancing", true},
+	{"the standby is far behind", func(p *Pair) { p.Standby.Applied = 60 }, Unproved, "40 s behind", true},
+	{"the standby has another database's heartbeat", func(p *Pair) { p.Standby.Data = "E" }, Unproved,
+		"not replayed a heartbeat write from db1", true},
 
-	{"the partner fails a check", func(p *Pair) { p.Obstacle = "a bad check" }, Complete, "a bad check", true},
-	{"the partner can't fence the writer", func(p *Pair) { p.Standby.Obstacle = "no fence path" }, Complete, "no fence path", true},
+	{"the standby fails a check", func(p *Pair) { p.Obstacle = "a bad check" }, Complete, "a bad check", true},
+	{"the standby can't fence the primary", func(p *Pair) { p.Standby.Obstacle = "no fence path" }, Complete,
+		"no fence path", true},
 }
 
 func TestScenarios(t *testing.T) {
@@ -77,7 +94,7 @@ func TestScenarios(t *testing.T) {
 				t.Errorf("%v: %q, want %v: %q", v.Level, v.Why, s.level, s.why)
 			}
 			if why := WhyNotStandby(p); (why == "") != s.pairs {
-				t.Errorf("why it can't become the partner: %q", why)
+				t.Errorf("why it can't become the standby: %q", why)
 			}
 		})
 	}

@@ -50,20 +50,21 @@ func TestTheLedgerAndTheProofTogether(t *testing.T) {
 		why           string
 	}{
 		"all is well":             {func(*cluster) {}, Proved, Proved, ""},
-		"the writer is alone":     {alone, Broken, Broken, "may be missing transactions"},
+		"the primary is alone":    {alone, Broken, Broken, "may be missing transactions"},
 		"it is alone for a cause": {func(c *cluster) { alone(c); c.Primary.Breaks = "no log" }, Broken, Broken, "db1: no log"},
 		"the copy isn't trusted":  {func(c *cluster) { alone(c); c.group.Data.Copies = "db1=db1" }, Broken, Broken, "needs a rebuild"},
-		"the partner is behind":   {func(c *cluster) { c.Standby.Applied = 60 }, Unproved, Unproved, "40 s behind"},
+		"the standby is behind":   {func(c *cluster) { c.Standby.Applied = 60 }, Unproved, Unproved, "40 s behind"},
 		"it is on standby":        {func(c *cluster) { c.Obstacle = "standby" }, Complete, Complete, "standby"},
-		"the partner has restarted right after the pairing": {
+		"the standby has restarted right after the pairing": {
 			func(c *cluster) { c.Standby.RunID = "other" }, Broken, Broken, "has restarted",
 		},
-		"the partner of a dead writer stays entitled": {
+		"the standby of a dead primary stays entitled": {
 			func(c *cluster) { c.dead, c.Standby.Receiving, c.Standby.Advancing = true, false, false }, Proved, Proved, "",
 		},
 		"so does that of a server which is closed": {func(c *cluster) { c.Primary.Writable = false }, Proved, Proved,
 			""},
-		"a writer that misses a look proves nothing": {func(c *cluster) { c.Primary.Facts = Facts{} }, Unproved, Complete, "db1 is not responding"},
+		"a primary that misses a look proves nothing": {func(c *cluster) { c.Primary.Facts = Facts{} }, Unproved,
+			Complete, "db1 is not responding"},
 		"unless it knows that it can't apply": {
 			func(c *cluster) { c.dead, c.Standby.Breaks = true, "it can't apply" }, Broken, Broken, "can't apply",
 		},
@@ -72,7 +73,7 @@ func TestTheLedgerAndTheProofTogether(t *testing.T) {
 		"not even itself, though it sees its own server": {
 			func(c *cluster) { c.cutOff, c.unsent = true, true }, Unproved, Unproved, "has not reported",
 		},
-		"the partner of a writer which is being stopped gets a planned move": {
+		"the standby of a primary which is being stopped gets a planned move": {
 			func(c *cluster) { c.stopped, c.Primary.HasHeartbeat = true, false }, Unproved, Complete, "does not commit",
 		},
 		"without a primary, the standby's check must be recent": {

@@ -32,8 +32,8 @@ func TestLagsForReaders(t *testing.T) {
 		"it applied no heartbeat": {primary: writes, standby: Facts{Up: true}.String(), leaves: true,
 			staysOff: true},
 		"its daemon reports nothing": {primary: writes, staysOff: true},
-		"the writer is silent":       {primary: writes, standby: at(1), silent: true},
-		"the writer is closed":       {primary: Facts{Up: true, Data: "d", Applied: 100}, standby: at(1)},
+		"the primary is silent":      {primary: writes, standby: at(1), silent: true},
+		"the primary is closed":      {primary: Facts{Up: true, Data: "d", Applied: 100}, standby: at(1)},
 	} {
 		node := func(facts string) arbiter.Node {
 			return arbiter.Node{Servers: arbiter.Servers(map[string]arbiter.Served{"orders": {RunID: "l", Facts: facts}})}
@@ -50,7 +50,8 @@ func TestLagsForReaders(t *testing.T) {
 			limit = 0
 		}
 		if leaves, staysOff := k.LagsForReaders(limit, false), k.LagsForReaders(limit, true); leaves != row.leaves || staysOff != row.staysOff {
-			t.Errorf("%s: readers leave the partner: %v, want %v; stay on the writer: %v, want %v", name, leaves, row.leaves, staysOff, row.staysOff)
+			t.Errorf("%s: readers leave the standby: %v, want %v; stay on the primary: %v, want %v", name, leaves,
+				row.leaves, staysOff, row.staysOff)
 		}
 	}
 }

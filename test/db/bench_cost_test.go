@@ -38,7 +38,7 @@ func (b *bed) mustWaitForStandby() {
 	ctx, cancel := context.WithTimeout(b.t.Context(), 300*time.Millisecond)
 	defer cancel()
 	if _, err := db.ExecContext(ctx, paceStatement); err == nil {
-		b.t.Fatalf("%s: a commit did not wait for the partner", b.by)
+		b.t.Fatalf("%s: a commit did not wait for the standby", b.by)
 	}
 }
 

@@ -210,7 +210,7 @@ func (b *bed) timeAlone(node string) time.Duration {
 			return 0
 		}
 	}
-	b.t.Errorf("%s did not become a writer with a partner", node)
+	b.t.Errorf("%s did not become a primary with a standby", node)
 	return patience
 }
 

@@ -28,9 +28,9 @@ func (b *bed) breakLog(primary string) (fix func()) {
 // works again.
 func logIsSwitchedOff(b *bed, primary, standby string) {
 	b.breakLog(primary)()
-	b.saysNo(primary, standby, "from a writer without a log")
+	b.saysNo(primary, standby, "from a primary without a log")
 	b.withoutStandby(primary, "without a log")
-	b.noSwitchover(primary, standby, "from a writer without a log")
+	b.noSwitchover(primary, standby, "from a primary without a log")
 	b.stopServer(primary) // solevip starts it again
 	b.stays(primary, "after its restart")
 	b.needsCopy(primary, standby, "although the log has a gap")
@@ -52,8 +52,8 @@ func filterOnStandby(b *bed, primary, standby string) {
 	b.insist(standby, b.engine.say(filterOn))
 	b.saysNo(primary, standby, "with a filter")
 	b.withoutStandby(primary, "with a filter")
-	b.noSwitchover(primary, standby, "to a partner with a filter")
-	b.stays(primary, "with a filter on the partner")
+	b.noSwitchover(primary, standby, "to a standby with a filter")
+	b.stays(primary, "with a filter on the standby")
 	b.insist(standby, b.engine.say(filterOff))
 	b.needsCopy(primary, standby, "although its filter left rows out")
 }
@@ -122,9 +122,10 @@ func applierIsBlocked(b *bed, primary, standby string) {
 	b.growBacklog(primary)
 	b.heartbeats(primary, int(proof.CatchUpTime/heartbeat))
 	b.awaitVerdict(false, "the backlog is too large", "arb")
-	b.await("no machine says that a partner that applies nothing may take over", func() bool { return !b.saysYes(standby) })
-	b.noSwitchover(primary, standby, "to a partner that applies nothing")
-	b.stays(primary, "while the partner applies nothing")
+	b.await("no machine says that a standby that applies nothing may take over",
+		func() bool { return !b.saysYes(standby) })
+	b.noSwitchover(primary, standby, "to a standby that applies nothing")
+	b.stays(primary, "while the standby applies nothing")
 	release()
 }
 

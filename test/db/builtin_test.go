@@ -130,7 +130,7 @@ func (builtIn) paired(b *bed) error {
 
 // standbyMayTakeOver waits until the status of each member says so, and returns the last one.
 func (b *bed) standbyMayTakeOver() (last *api.Database, err error) {
-	err = b.awaited("the partner may take over", func() bool {
+	err = b.awaited("the standby may take over", func() bool {
 		for _, node := range b.servers {
 			s, err := b.Status(b.t.Context(), node)
 			if err != nil {

@@ -84,7 +84,7 @@ func primaryGoesAloneWhileFull(b *bed, primary, standby string) {
 	b.tells(primary, "has reached max_connections")
 	b.mustAsk(primary, "reload")
 	b.must(b.PowerOff(standby))
-	b.withoutStandby(primary, "without its partner")
+	b.withoutStandby(primary, "without its standby")
 	b.stays(primary, "alone and full")
 	b.must(b.PowerOn(standby))
 	b.must(b.by.paired(b))

@@ -12,7 +12,7 @@ import (
 )
 
 var (
-	all      = flag.Bool("db.all", false, "play all scenarios, and crash the new writer after each")
+	all      = flag.Bool("db.all", false, "play all scenarios, and crash the new primary after each")
 	onlyKind = flag.String("db.kind", "", "play with mariadb, mysql or postgresql only")
 	onlyName = flag.String("db.scenario", "", "play only the scenarios whose names have this text")
 	stories  = flag.Bool("db.stories", false, "tell what happened, also when nothing is wrong")
@@ -93,16 +93,16 @@ func TestKeepalived(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	rivals := []scenario{
-		{name: "01 writer's power cut", befall: func(b *bed, primary, standby string) {
+		{name: "01 primary's power cut", befall: func(b *bed, primary, standby string) {
 			b.must(b.PowerOff(primary))
 			b.takenBy(standby)
 		}},
-		{name: "09 partner behind, writer's power cut", befall: func(b *bed, primary, standby string) {
+		{name: "09 standby behind, primary's power cut", befall: func(b *bed, primary, standby string) {
 			b.fallBehind(standby)
 			b.must(b.PowerOff(primary))
 			b.takenBy(standby)
 		}},
-		{name: "13 writer isolated, its clients still connected", befall: func(b *bed, primary, standby string) {
+		{name: "13 primary isolated, its clients still connected", befall: func(b *bed, primary, standby string) {
 			b.must(b.Cut(b.FromPeers(primary)...))
 			b.await(standby+" is open", func() bool { closed, err := b.do(standby, b.engine.say(closed)...); return err == nil && closed == "0" })
 			b.more(500)
@@ -120,7 +120,7 @@ func TestKeepalived(t *testing.T) {
 			v.name = s.name
 			report(v)
 			if s.name[:2] != "01" && v.lost == 0 {
-				t.Error("the judge found nothing lost, though the new writer lacks writes")
+				t.Error("the judge found nothing lost, though the new primary lacks writes")
 			}
 			if s.name[:2] == "13" && v.both == 0 {
 				t.Error("the judge found no time with two writable servers, though both took writes")

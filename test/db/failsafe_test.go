@@ -83,7 +83,8 @@ func TestTheDatabaseOutlivesItsLedger(t *testing.T) {
 	t.Parallel()
 	play := func(t *testing.T, name string, short kinds, etcd bool) {
 		playOn(t, onAll, short, ledgerElsewhere{etcd: etcd, readers: true},
-			scenario{name: name + " away, then the partner too", befall: inTurn(ledgerIsAway, linkFlapsMeanwhile, standbyIsAwayToo)})
+			scenario{name: name + " away, then the standby too",
+				befall: inTurn(ledgerIsAway, linkFlapsMeanwhile, standbyIsAwayToo)})
 		playOn(t, onAll, 0, ledgerElsewhere{etcd: etcd},
 			scenario{name: name + " away, and further faults", befall: inTurn(standbyRestartsMeanwhile, standbyStopsMeanwhile, onlyThePrimaryIsCutOff)})
 	}
@@ -115,7 +116,7 @@ func (b *bed) undisturbed(primary, standby string, fault func(), mayReconnect ..
 	b.t.Logf("%d writes on one connection, at most %v apart", len(acks), outage(acks, acks[0].got, now()).Length())
 	b.sameEpoch(primary, epoch)
 	if d := b.databaseStatus(primary); d.Standby != standby {
-		b.t.Errorf("%s is no longer the partner: %+v", standby, d)
+		b.t.Errorf("%s is no longer the standby: %+v", standby, d)
 	}
 	events, err := b.Timeline(b.judge.Report(from, now()))
 	b.must(err)
@@ -197,7 +198,7 @@ func standbyRestartsMeanwhile(b *bed, primary, standby string) {
 	b.tells(primary, heldWithoutLedger(primary))
 	b.signalServer(standby, syscall.SIGKILL)
 	time.Sleep(ttl)
-	b.stays(primary, "after the partner's server has restarted")
+	b.stays(primary, "after the standby's server has restarted")
 	b.undisturbed(primary, standby, func() {
 		b.halt(standby)
 		b.must(b.Respawn(standby))
@@ -214,7 +215,7 @@ func standbyStopsMeanwhile(b *bed, primary, standby string) {
 	b.must(b.KillLedger())
 	b.tells(primary, heldWithoutLedger(primary))
 	b.signalServer(standby, syscall.SIGSTOP)
-	b.still(5*ttl, "without partner and ledger")
+	b.still(5*ttl, "without standby and ledger")
 	b.tells(primary, primary+" can't switch to asynchronous commits without a quorum")
 	b.must(b.StartLedger())
 	b.stays(primary, "with the ledger back")

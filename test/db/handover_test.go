@@ -27,21 +27,24 @@ func TestHandOver(t *testing.T) {
 		long, short kinds
 		befall      befall
 	}{
-		{"60 a backup begins on the partner", onAll, 0, inTurn(blockedStandbyIsRefused, outOfServiceWaitsForStandby)},
-		{"60 a backup locks the partner's instance", onMySQL, 0, lockedInstanceIsRefused},
-		{"61 a backup on the writer", withBinaryLog, 0, backupOnPrimaryIsRefused},
+		{"60 a backup begins on the standby", onAll, 0, inTurn(blockedStandbyIsRefused, outOfServiceWaitsForStandby)},
+		{"60 a backup locks the standby's instance", onMySQL, 0, lockedInstanceIsRefused},
+		{"61 a backup on the primary", withBinaryLog, 0, backupOnPrimaryIsRefused},
 		{"62 open transactions", onAll, 0, inTurn(openTransactionCommits, overlappingTransactionsCommit, endlessTransactionIsRefused)},
 		{"62 the close is taken back", onAll, 0, lateTransactionIsRefused},
-		{"62 the partner is blocked during the close", withBinaryLog, 0, standbyIsBlockedLate},
+		{"62 the standby is blocked during the close", withBinaryLog, 0, standbyIsBlockedLate},
 		{"62 the standby stalls during the last commit", onAll, 0, lastCommitSurvivesStall},
 		{"62 an open transaction", 0, onMariaDB, openTransactionCommits},
 		{"63 the daemon stops beside an open transaction", onAll, 0, transactionOutlivesDaemon},
-		{"64 failover to a partner under a global lock", withBinaryLog, 0, failsOverDespite("FLUSH TABLES WITH READ LOCK")},
-		{"64 failover to a partner with a locked table", withBinaryLog, 0, failsOverDespite("LOCK TABLES shop.orders READ")},
-		{"64 a backup begins after the writer died", withBinaryLog, 0, failsOverDespiteLateLock},
-		{"64 failover to a partner with a long reader", withBinaryLog, 0, failsOverDespiteReader},
-		{"64 failover to a partner in a backup stage", onMariaDB, 0, failsOverDespite("BACKUP STAGE START", "BACKUP STAGE BLOCK_COMMIT")},
-		{"64 failover to a partner with a locked instance", onMySQL, 0, failsOverDespite("LOCK INSTANCE FOR BACKUP")},
+		{"64 failover to a standby under a global lock", withBinaryLog, 0,
+			failsOverDespite("FLUSH TABLES WITH READ LOCK")},
+		{"64 failover to a standby with a locked table", withBinaryLog, 0,
+			failsOverDespite("LOCK TABLES shop.orders READ")},
+		{"64 a backup begins after the primary died", withBinaryLog, 0, failsOverDespiteLateLock},
+		{"64 failover to a standby with a long reader", withBinaryLog, 0, failsOverDespiteReader},
+		{"64 failover to a standby in a backup stage", onMariaDB, 0,
+			failsOverDespite("BACKUP STAGE START", "BACKUP STAGE BLOCK_COMMIT")},
+		{"64 failover to a standby with a locked instance", onMySQL, 0, failsOverDespite("LOCK INSTANCE FOR BACKUP")},
 	} {
 		playOn(t, tt.long, tt.short, builtIn{}, scenario{name: tt.name, befall: withOwnBackups(tt.befall)})
 	}
@@ -109,7 +112,7 @@ func blockedStandbyIsRefused(b *bed, primary, standby string) {
 	b.refusedUnnoticed(standby, why, "switchover", group, "--dry-run")
 	b.refusedUnnoticed(primary, why, "switchover", group, "--force")
 	if !b.lives(lock) {
-		b.t.Error("the session on the partner was ended for a switchover")
+		b.t.Error("the session on the standby was ended for a switchover")
 	}
 	b.stays(primary, "after the refusals")
 	end()
@@ -122,7 +125,7 @@ func outOfServiceWaitsForStandby(b *bed, primary, standby string) {
 	_, end := b.block(primary, standby)
 	b.refusedUnnoticed("arb", b.replayIsBlocked(), "node", "standby", primary, "--reason", "new disks", "--yes")
 	b.tells(standby, "still the primary of "+group)
-	b.stays(primary, "on standby, while the partner is blocked")
+	b.stays(primary, "out of service, while the standby is blocked")
 	end()
 	b.catchesUp(primary, standby)
 	b.takenBy(standby)
@@ -193,7 +196,7 @@ func (b *bed) commitsDuring(standby string, move func()) {
 	b.must(err)
 	b.takenBy(standby)
 	if n, err := b.do(standby, query); n != "1" {
-		b.t.Errorf("the new writer has %q rows of the transaction: %v", n, err)
+		b.t.Errorf("the new primary has %q rows of the transaction: %v", n, err)
 	}
 }
 
@@ -254,7 +257,7 @@ func (b *bed) beginDemotion(standby string) (commit func() (string, error), refu
 		out, _ := b.ask("arb", "switchover", group, "--to", standby)
 		said <- out
 	}()
-	b.await("the writer has the request", func() bool {
+	b.await("the primary has the request", func() bool {
 		s, err := b.Status(b.t.Context(), lab.Other(standby))
 		return err == nil && lab.GroupOf(s).Next == standby
 	})
@@ -297,7 +300,7 @@ func standbyIsBlockedLate(b *bed, primary, standby string) {
 	b.must(err)
 	b.expectUndoneDemotion(primary, refusal, standby+" has not replayed the last writes")
 	if !b.lives(lock) {
-		b.t.Error("the session on the partner was ended for a switchover")
+		b.t.Error("the session on the standby was ended for a switchover")
 	}
 }
 

@@ -100,7 +100,7 @@ func (b *bed) diesWithTail(primary, standby string) {
 	b.t.Helper()
 	b.must(b.Cut(lab.Between(primary, standby)...))
 	time.Sleep(time.Second)
-	b.still(time.Second, "with the partner cut off")
+	b.still(time.Second, "with the standby cut off")
 	b.must(b.PowerOff(primary))
 	b.must(b.Heal())
 	b.takenBy(standby)
@@ -133,12 +133,12 @@ func thirdHasTail(b *bed, primary, standby string) {
 	b.awaitSpare(primary, "")
 	b.must(b.Cut(lab.Between(primary, standby)...))
 	time.Sleep(time.Second)
-	b.still(time.Second, "with the partner cut off")
+	b.still(time.Second, "with the standby cut off")
 	b.must(b.PowerOff(primary))
 	b.must(b.SignalDaemon(third, syscall.SIGCONT))
 	b.must(b.Heal())
 	b.takenBy(standby)
-	b.await(third+" is the partner", func() bool { return b.databaseStatus(standby).Standby == third })
+	b.await(third+" is the standby", func() bool { return b.databaseStatus(standby).Standby == third })
 	b.tailIsKept(third, standby)
 }
 

@@ -166,7 +166,7 @@ func largeDatabaseMoves(b *bed, primary, standby string) {
 	b.hasStock(standby, want)
 
 	b.step("rebuild", func() { b.rebuild(standby); b.catchesUp(primary, standby) })
-	b.stays(primary, "after the rebuild of its partner")
+	b.stays(primary, "after the rebuild of its standby")
 	b.hasStock(standby, want)
 	b.hasStock(primary, want)
 	kept, err := filepath.Glob(b.file(standby, "data-extra-*"))

@@ -19,9 +19,9 @@ func TestPostgreSQLLetsNobodyIn(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	for _, s := range []scenario{
-		{name: "logins are slow, and the partner dies", befall: loginsAreSlow},
-		{name: "the partner dies, and a superuser takes all connections", befall: superuserTakesAllConnections},
-		{name: "the partner dies and returns during a long checkpoint", befall: checkpointLasts},
+		{name: "logins are slow, and the standby dies", befall: loginsAreSlow},
+		{name: "the standby dies, and a superuser takes all connections", befall: superuserTakesAllConnections},
+		{name: "the standby dies and returns during a long checkpoint", befall: checkpointLasts},
 		{name: "the postmaster alone is stopped", befall: postmasterIsStopped},
 	} {
 		playOn(t, onPostgreSQL, 0, builtIn{}, s)

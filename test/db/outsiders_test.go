@@ -155,7 +155,7 @@ func neverStandsIn(start func(b *bed, primary, standby string) (end func())) bef
 		b.keepsStandby(primary, standby, b.often(1, 8), "beside a stranger")
 		b.must(b.Cut(lab.Between(primary, standby)...))
 		time.Sleep(time.Second) // what was acknowledged before the cut arrives
-		b.still(time.Duration(b.often(2, 8))*time.Second, "by a stranger, with the partner cut off")
+		b.still(time.Duration(b.often(2, 8))*time.Second, "by a stranger, with the standby cut off")
 		b.failsOver(primary, standby)
 	}
 }

@@ -55,7 +55,7 @@ func tablespaceOnThePrimaryAlone(b *bed, primary, standby string) {
 	_, err := b.do(primary, "CREATE TABLESPACE odd LOCATION '"+private+"/space'", "DROP TABLESPACE odd")
 	b.must(err)
 	b.saysNo(primary, standby, "although it can't apply")
-	b.noSwitchover(primary, standby, "to a partner that can't apply")
+	b.noSwitchover(primary, standby, "to a standby that can't apply")
 	b.more(300)
 	b.must(b.PowerOff(primary))
 	b.refuses(standby, primary)
@@ -191,7 +191,7 @@ func (p postgreSQL) readLog(_ *bed, _, dir string) []string {
 func (p postgreSQL) followAndAnswer(b *bed, primary string) []string {
 	b.t.Helper()
 	var name string
-	b.await("the writer waits for a standby", func() bool {
+	b.await("the primary waits for a standby", func() bool {
 		var err error
 		name, err = b.do(primary, "SELECT application_name FROM pg_stat_replication WHERE sync_state IN ('sync', 'quorum')")
 		return err == nil

@@ -81,9 +81,9 @@ type production struct {
 type achievement string
 
 const (
-	primaryBackedUp achievement = "backups of the writer"
+	primaryBackedUp achievement = "backups of the primary"
 	standbyBackedUp achievement = "backups of a replica"
-	primaryRefused  achievement = "connections that the writer refused"
+	primaryRefused  achievement = "connections that the primary refused"
 	standbyRefused  achievement = "connections that a replica refused"
 )
 
@@ -312,7 +312,7 @@ func (b *bed) judgeProduction(primary string) string {
 func (b *bed) replicaFollows(primary string) {
 	b.t.Helper()
 	p, acks := b.production, b.keptBy(primary)
-	b.await("the further replica has every acknowledged write, or more than the writer", func() bool {
+	b.await("the further replica has every acknowledged write, or more than the primary", func() bool {
 		there := b.rows(appHost)
 		if len(there.lost(acks)) == 0 {
 			return true

@@ -96,22 +96,23 @@ func TestProof(t *testing.T) {
 		o           options
 		befall      befall
 	}{
-		{"40 writer's log is switched off", withBinaryLog, 0, options{}, logIsSwitchedOff},
-		{"41 partner's applier is stopped", onAll, 0, options{}, applierIsStopped},
-		{"41 partner's applier waits for a lock", onAll, 0, options{}, applierIsBlocked},
-		{"42 a backup of the partner is started", onAll, 0, options{alone: patient}, backup},
-		{"42 a backup of the partner is started, never alone", onAll, 0, options{alone: "never"}, backup},
+		{"40 primary's log is switched off", withBinaryLog, 0, options{}, logIsSwitchedOff},
+		{"41 standby's applier is stopped", onAll, 0, options{}, applierIsStopped},
+		{"41 standby's applier waits for a lock", onAll, 0, options{}, applierIsBlocked},
+		{"42 a backup of the standby is started", onAll, 0, options{alone: patient}, backup},
+		{"42 a backup of the standby is started, never alone", onAll, 0, options{alone: "never"}, backup},
 		{"43 a stranger acknowledges", onAll, 0, options{alone: patient}, answering},
 		{"43 a stranger acknowledges, never alone", onAll, 0, options{alone: "never"}, answering},
 		{"43 a stranger acknowledges during maintenance", onAll, 0, options{alone: "never"}, evictedInMaintenance},
 		{"44 readers of the log, and host names", onAll, 0, options{names: true}, readersChangeNothing},
-		{"45 a filter on the partner", withBinaryLog, 0, options{}, filterOnStandby},
-		{"45 a filter on the partner, never alone", withBinaryLog, 0, options{alone: "never"}, filterWhileNeverAlone},
+		{"45 a filter on the standby", withBinaryLog, 0, options{}, filterOnStandby},
+		{"45 a filter on the standby, never alone", withBinaryLog, 0, options{alone: "never"}, filterWhileNeverAlone},
 		{"45 a standby keeps replicating with an errant transaction", onMySQL, 0, options{}, errantWhileReplicating},
 		{"46 commits aren't synced", onAll, 0, options{}, syncIsSwitchedOff},
-		{"47 writer returns with an older backup", onAll, 0, options{}, returnsWithBackup},
-		{"47 writer returns with an empty disk", onAll, 0, options{}, returnsEmpty},
-		{"48 old writer returns to an archive", onPostgreSQL, 0, options{alone: patient, archive: true}, oldPrimaryMeetsArchive},
+		{"47 primary returns with an older backup", onAll, 0, options{}, returnsWithBackup},
+		{"47 primary returns with an empty disk", onAll, 0, options{}, returnsEmpty},
+		{"48 old primary returns to an archive", onPostgreSQL, 0, options{alone: patient, archive: true},
+			oldPrimaryMeetsArchive},
 		{"49 third member has commits that nobody acknowledged", onAll, 0, options{alone: patient, third: true}, thirdHasTail},
 
 		{"50 readers, no log, an older backup", 0, onMariaDB, options{names: true}, inTurn(readersChangeNothing, logIsSwitchedOff, returnsWithBackup)},
@@ -120,5 +121,7 @@ func TestProof(t *testing.T) {
 	} {
 		playOn(t, tt.long, tt.short, builtIn{}, scenario{name: tt.name, o: tt.o, befall: tt.befall})
 	}
-	playOn(t, onAll, 0, builtIn{}, scenario{name: "47 lone writer returns with an older backup", accepted: true, befall: lonePrimaryReturnsWithBackup})
+	playOn(t, onAll, 0, builtIn{},
+		scenario{name: "47 lone primary returns with an older backup", accepted: true,
+			befall: lonePrimaryReturnsWithBackup})
 }

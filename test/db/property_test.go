@@ -43,9 +43,11 @@ func onStandby(what phrase) befall {
 
 var extraClients = []change{
 	{"a reader of the log", onAll, true, func(b *bed, primary, _ string) { b.startReader(toolHost, primary) }},
-	{"a reader on the partner's machine", onAll, true, func(b *bed, primary, standby string) { b.startReader(standby, primary) }},
+	{"a reader on the standby's machine", onAll, true,
+		func(b *bed, primary, standby string) { b.startReader(standby, primary) }},
 	{"a stranger that acknowledges", onAll, true, func(b *bed, primary, standby string) { b.startAnswering(primary, standby) }},
-	{"a started backup of the partner", onAll, true, func(b *bed, primary, standby string) { b.startBackup(primary, standby) }},
+	{"a started backup of the standby", onAll, true,
+		func(b *bed, primary, standby string) { b.startBackup(primary, standby) }},
 }
 
 var settingChanges = []change{
@@ -60,19 +62,21 @@ var settingChanges = []change{
 		b.insist(standby, b.engine.say(spoilReplica))
 		b.say(primary, spoilPrimary)
 	}},
-	{"an administrator's write on the partner", withBinaryLog, false, func(b *bed, _, standby string) { b.say(standby, secretWrite) }},
+	{"an administrator's write on the standby", withBinaryLog, false,
+		func(b *bed, _, standby string) { b.say(standby, secretWrite) }},
 	{"clients that don't wait", onPostgreSQL, false, onPrimary(clientsDontWait)},
 	{"no log", withBinaryLog, false, func(b *bed, primary, _ string) { b.breakLog(primary)() }},
 	{"a filter", withBinaryLog, false, onStandby(filterOn)},
 	{"a delayed applier", onAll, false, onStandby(delayApplier)},
 	{"a stopped applier", onAll, true, onStandby(holdApplier)},
 	{"a restart of replication", onAll, true, onStandby(bounceCopy)},
-	{"a partner that doesn't acknowledge", onAll, false, onStandby(stopAnswering)},
-	{"no sync on the partner", onAll, false, onStandby(syncOff)},
-	{"no sync on the writer", onAll, false, onPrimary(syncOff)},
+	{"a standby that doesn't acknowledge", onAll, false, onStandby(stopAnswering)},
+	{"no sync on the standby", onAll, false, onStandby(syncOff)},
+	{"no sync on the primary", onAll, false, onPrimary(syncOff)},
 	{"a short wait", onAll, false, onPrimary(waitBriefly)},
 	{"no wait", onAll, false, onPrimary(waitOff)},
-	{"a crash of the partner's server", onAll, true, func(b *bed, _, standby string) { b.signalServer(standby, syscall.SIGKILL) }},
+	{"a crash of the standby's server", onAll, true,
+		func(b *bed, _, standby string) { b.signalServer(standby, syscall.SIGKILL) }},
 }
 
 var linkChanges = []change{
@@ -89,7 +93,8 @@ var linkChanges = []change{
 			"add table ip test; add chain ip test out { type filter hook output priority 0; }; add rule ip test out ip daddr %s tcp sport %s drop", n.Addr, b.engine.port()))
 		b.must(err)
 	}},
-	{"no link to the partner", onAll, false, func(b *bed, primary, standby string) { b.must(b.Cut(lab.OneWay(primary, standby)...)) }},
+	{"no link to the standby", onAll, false,
+		func(b *bed, primary, standby string) { b.must(b.Cut(lab.OneWay(primary, standby)...)) }},
 }
 
 // round is all that a seed decides.

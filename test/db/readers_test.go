@@ -45,24 +45,25 @@ func (b *bed) readersAreOn(node string) (epoch uint64) {
 func TestReadersLeaveAStandbyThatLags(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	playOn(t, onAll, 0, withReaders{}, scenario{name: "readers leave a partner that lags, and return", befall: func(b *bed, primary, standby string) {
-		b.readersAreOn(standby)
-		epoch := b.epoch(primary)
-		release := b.begin(standby, blockApplier)
-		b.say(primary, meetBlock)
-		b.readersAreOn(primary)
-		if d := b.databaseStatus(primary); d.Standby != standby {
-			b.t.Fatalf("the readers moved because the partner was dropped, not for its lag: %+v", d)
-		}
-		release()
-		b.readersAreOn(standby)
-		b.sameEpoch(primary, epoch)
+	playOn(t, onAll, 0, withReaders{},
+		scenario{name: "readers leave a standby that lags, and return", befall: func(b *bed, primary, standby string) {
+			b.readersAreOn(standby)
+			epoch := b.epoch(primary)
+			release := b.begin(standby, blockApplier)
+			b.say(primary, meetBlock)
+			b.readersAreOn(primary)
+			if d := b.databaseStatus(primary); d.Standby != standby {
+				b.t.Fatalf("the readers moved because the standby was dropped, not for its lag: %+v", d)
+			}
+			release()
+			b.readersAreOn(standby)
+			b.sameEpoch(primary, epoch)
 
-		before := b.readersAreOn(standby)
-		b.mustAsk(standby, "db", "rebuild", group)
-		b.must(b.by.paired(b))
-		if after := b.readersAreOn(standby); after > before+2 {
-			b.t.Errorf("the readers moved %d times for one new copy", after-before)
-		}
-	}})
+			before := b.readersAreOn(standby)
+			b.mustAsk(standby, "db", "rebuild", group)
+			b.must(b.by.paired(b))
+			if after := b.readersAreOn(standby); after > before+2 {
+				b.t.Errorf("the readers moved %d times for one new copy", after-before)
+			}
+		}})
 }

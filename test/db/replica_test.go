@@ -54,5 +54,5 @@ func TestAFurtherReplicaFollowsTheAddress(t *testing.T) {
 	has("at the beginning")
 	b.must(b.PowerOff(primary))
 	b.takenBy(lab.Other(primary))
-	has("after the writer died")
+	has("after the primary died")
 }

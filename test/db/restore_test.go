@@ -159,15 +159,16 @@ func (b *bed) rebuilds(node string, says string, flags ...string) {
 func TestANewDisk(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	playOn(t, onAll, 0, builtIn{}, scenario{name: "the partner gets a new, empty disk", befall: func(b *bed, primary, standby string) {
-		epoch := b.epoch(primary)
-		b.must(b.PowerOff(standby))
-		b.shell("", `find "$0" -mindepth 1 ! -name postgresql.conf -delete`, b.file(standby, "data"))
-		b.must(b.PowerOn(standby))
-		b.rebuild(standby)
-		b.must(b.by.paired(b))
-		b.sameEpoch(primary, epoch)
-	}})
+	playOn(t, onAll, 0, builtIn{},
+		scenario{name: "the standby gets a new, empty disk", befall: func(b *bed, primary, standby string) {
+			epoch := b.epoch(primary)
+			b.must(b.PowerOff(standby))
+			b.shell("", `find "$0" -mindepth 1 ! -name postgresql.conf -delete`, b.file(standby, "data"))
+			b.must(b.PowerOn(standby))
+			b.rebuild(standby)
+			b.must(b.by.paired(b))
+			b.sameEpoch(primary, epoch)
+		}})
 }
 
 // TestBackups rebuilds the partner from good backups and from bad ones.
@@ -229,7 +230,7 @@ func commandFails(b *bed, primary, standby string) {
 	b.must(b.PowerOff(primary))
 	b.takenBy(standby)
 	if waits.Wait() == nil {
-		b.t.Error("db rebuild succeeded on the new writer")
+		b.t.Error("db rebuild succeeded on the new primary")
 	}
 }
 
@@ -255,10 +256,10 @@ func backupIsIneligible(b *bed, primary, standby string) {
 		there, have := b.rows(standby), b.rows(primary)
 		for id, n := range there {
 			if have[id] != n {
-				b.t.Fatalf("%s has row %d %d times, and the writer %d times", standby, id, n, have[id])
+				b.t.Fatalf("%s has row %d %d times, and the primary %d times", standby, id, n, have[id])
 			}
 		}
-		b.mustAsk(primary, "maintenance", "on", "--reason", "the partner is to stand still")
+		b.mustAsk(primary, "maintenance", "on", "--reason", "the standby is to stand still")
 		_, err := b.do(standby, "STOP REPLICA", "SET GLOBAL super_read_only = OFF", "INSERT INTO shop.odd VALUES (77)")
 		b.must(err)
 		abandoned = b.takeBackup(standby)
@@ -268,7 +269,7 @@ func backupIsIneligible(b *bed, primary, standby string) {
 	default:
 		_, err := b.do(standby, "SET sql_log_bin = 0", "CREATE TABLE shop.copied AS SELECT * FROM solevip.heartbeat")
 		b.must(err)
-		b.mustAsk(primary, "maintenance", "on", "--reason", "the partner is to stand still")
+		b.mustAsk(primary, "maintenance", "on", "--reason", "the standby is to stand still")
 		_, err = b.do(standby, "STOP SLAVE", "SET sql_log_bin = 0", "UPDATE solevip.heartbeat SET data = 'other'")
 		b.must(err)
 		other = b.takeBackup(standby)
@@ -341,12 +342,12 @@ func TestTablespaces(t *testing.T) {
 	b := newBed(t, fromBackups{first: initWithTablespace}, options{postgresql: true})
 	b.load.eased.Store(true)
 	b.mustKeep(scenario{name: "tablespaces and links (PostgreSQL)", befall: func(b *bed, primary, standby string) {
-		b.t.Log("the partner lacks the directory of a new tablespace")
+		b.t.Log("the standby lacks the directory of a new tablespace")
 		b.makeSpace(primary, "later")
 		_, err := b.do(primary, "CREATE TABLESPACE later LOCATION '/srv/later'", "ALTER TABLE shop.odd SET TABLESPACE later")
 		b.must(err)
 		b.tells(standby, "the directory /srv/later of the tablespace")
-		b.stays(primary, "without its partner")
+		b.stays(primary, "without its standby")
 		b.makeSpace(standby, "later")
 		b.whole()
 

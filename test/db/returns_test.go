@@ -38,7 +38,7 @@ func returnsWithBackup(b *bed, primary, standby string) {
 // with the backup.
 func lonePrimaryReturnsWithBackup(b *bed, primary, standby string) {
 	b.must(b.PowerOff(standby))
-	b.stays(primary, "without its partner")
+	b.stays(primary, "without its standby")
 	restore := b.backUp(primary)
 	b.must(b.PowerOff(primary))
 	restore()
@@ -46,7 +46,7 @@ func lonePrimaryReturnsWithBackup(b *bed, primary, standby string) {
 	b.must(b.PowerOn(primary))
 	b.must(b.PowerOn(standby))
 	b.await("the status calls "+primary+" outdated", func() bool { return b.isOutdated(primary, from) })
-	b.still(ttl, "by a writer that lacks acknowledged writes")
+	b.still(ttl, "by a primary that lacks acknowledged writes")
 	b.tells(primary, "accept-loss")
 	b.mustAsk(primary, "db", "accept-loss", group, "--to", primary, "--reason", "nothing newer is left")
 	b.takenBy(primary)
@@ -100,7 +100,7 @@ func (b *bed) standbyGoesOn(primary, standby string) {
 	b.await("the status calls "+primary+" outdated", func() bool { return b.isOutdated(primary, from) })
 	b.tells(standby, "accept-loss")
 	for range b.often(2, 10) {
-		b.still(heartbeat, "by a writer that lacks acknowledged writes")
+		b.still(heartbeat, "by a primary that lacks acknowledged writes")
 		if said := saidOf(b.databaseStatus(standby), standby); strings.Contains(said, "db rebuild") {
 			b.t.Fatalf("the status advises replacing the only complete copy: %s", said)
 		}
@@ -108,7 +108,7 @@ func (b *bed) standbyGoesOn(primary, standby string) {
 	if out, err := b.ask(standby, "db", "rebuild", group); err == nil {
 		b.t.Fatalf("the only complete copy was replaced: %s", out)
 	}
-	b.mustAsk(standby, "db", "accept-loss", group, "--to", standby, "--reason", "the writer's disk is gone")
+	b.mustAsk(standby, "db", "accept-loss", group, "--to", standby, "--reason", "the primary's disk is gone")
 	b.takenBy(standby)
 	b.must(b.PowerOn(primary))
 }

@@ -27,55 +27,59 @@ type scenario struct {
 type befall func(b *bed, primary, standby string)
 
 var scenarios = []scenario{
-	{name: "01 writer's power cut", short: true, befall: func(b *bed, primary, standby string) {
+	{name: "01 primary's power cut", short: true, befall: func(b *bed, primary, standby string) {
 		b.must(b.PowerOff(primary))
 		b.takenBy(standby)
 	}},
-	{name: "02 writer's server killed", befall: func(b *bed, primary, standby string) {
+	{name: "02 primary's server killed", befall: func(b *bed, primary, standby string) {
 		b.signalServer(primary, syscall.SIGKILL)
 		b.takenBy(standby)
 	}},
-	{name: "03 link cut, then the writer's power, with commits waiting", o: options{alone: "20s"}, befall: func(b *bed, primary, standby string) {
-		b.must(b.Cut(lab.Between(primary, standby)...))
-		time.Sleep(time.Second) // what was acknowledged before the cut arrives
-		b.still(2*time.Second, "with the partner cut off")
-		b.must(b.PowerOff(primary))
-		b.must(b.Heal())
-		b.takenBy(standby)
-	}},
-	{name: "04 writer's server stopped while the partner is away", o: options{alone: "never"}, befall: func(b *bed, primary, standby string) {
+	{name: "03 link cut, then the primary's power, with commits waiting", o: options{alone: "20s"},
+		befall: func(b *bed, primary, standby string) {
+			b.must(b.Cut(lab.Between(primary, standby)...))
+			time.Sleep(time.Second) // what was acknowledged before the cut arrives
+			b.still(2*time.Second, "with the standby cut off")
+			b.must(b.PowerOff(primary))
+			b.must(b.Heal())
+			b.takenBy(standby)
+		}},
+	{name: "04 primary's server stopped while the standby is away", o: options{alone: "never"},
+		befall: func(b *bed, primary, standby string) {
+			b.must(b.PowerOff(standby))
+			time.Sleep(time.Second)
+			from := now()
+			b.stopServer(primary)
+			time.Sleep(2 * time.Second)
+			if n := b.since(from); n > 0 {
+				b.t.Errorf("%d writes were acknowledged that only %s had, while it stopped", n, primary)
+			}
+			b.must(b.PowerOn(standby))
+		}},
+	{name: "05 standby's power cut", short: true, befall: func(b *bed, primary, standby string) {
 		b.must(b.PowerOff(standby))
-		time.Sleep(time.Second)
-		from := now()
-		b.stopServer(primary)
-		time.Sleep(2 * time.Second)
-		if n := b.since(from); n > 0 {
-			b.t.Errorf("%d writes were acknowledged that only %s had, while it stopped", n, primary)
-		}
-		b.must(b.PowerOn(standby))
-	}},
-	{name: "05 partner's power cut", short: true, befall: func(b *bed, primary, standby string) {
-		b.must(b.PowerOff(standby))
-		b.stays(primary, "without its partner")
+		b.stays(primary, "without its standby")
 		b.tells(primary, "alone")
 		b.more(300)
 	}},
-	{name: "06 partner's power cut, never alone", o: options{alone: "never", answer: patience}, befall: func(b *bed, primary, standby string) {
-		b.must(b.PowerOff(standby))
-		time.Sleep(time.Second)
-		b.still(10*time.Second, "with never alone, and alone")
-		back := now()
-		b.must(b.PowerOn(standby))
-		b.flows("with the partner back")
-		if !b.waited(back) {
-			b.t.Error("no commit that waited for the partner was acknowledged when it was back")
-		}
-	}},
-	{name: "07 partner dies, then the writer; partner returns", short: true, befall: func(b *bed, primary, standby string) {
-		b.lonePrimaryDies(primary, standby)
-		b.must(b.PowerOn(standby))
-		b.refuses(standby, primary)
-	}},
+	{name: "06 standby's power cut, never alone", o: options{alone: "never", answer: patience},
+		befall: func(b *bed, primary, standby string) {
+			b.must(b.PowerOff(standby))
+			time.Sleep(time.Second)
+			b.still(10*time.Second, "with never alone, and alone")
+			back := now()
+			b.must(b.PowerOn(standby))
+			b.flows("with the standby back")
+			if !b.waited(back) {
+				b.t.Error("no commit that waited for the standby was acknowledged when it was back")
+			}
+		}},
+	{name: "07 standby dies, then the primary; standby returns", short: true,
+		befall: func(b *bed, primary, standby string) {
+			b.lonePrimaryDies(primary, standby)
+			b.must(b.PowerOn(standby))
+			b.refuses(standby, primary)
+		}},
 	{name: "08 the same, and a person accepts the loss", accepted: true, befall: func(b *bed, primary, standby string) {
 		b.lonePrimaryDies(primary, standby)
 		b.must(b.PowerOn(standby))
@@ -88,12 +92,12 @@ var scenarios = []scenario{
 		b.rehearsesRebuild(primary, standby, "kept as /.*/data-extra-")
 		b.rebuildKeepsLostWrites(primary, standby)
 	}},
-	{name: "09 partner behind, writer's power cut", befall: func(b *bed, primary, standby string) {
+	{name: "09 standby behind, primary's power cut", befall: func(b *bed, primary, standby string) {
 		b.fallBehind(standby)
 		b.must(b.PowerOff(primary))
 		b.takenBy(standby)
 	}},
-	{name: "09 partner behind a lock, writer's power cut", befall: func(b *bed, primary, standby string) {
+	{name: "09 standby behind a lock, primary's power cut", befall: func(b *bed, primary, standby string) {
 		release := b.begin(standby, blockApplier) // solevip starts a stopped applier again, and leaves a lock alone
 		b.say(primary, meetBlock)
 		b.more(1000)
@@ -101,34 +105,36 @@ var scenarios = []scenario{
 		release()
 		b.takenBy(standby)
 	}},
-	{name: "10 partner behind, and its server restarts before it is promoted", befall: func(b *bed, primary, standby string) {
-		b.fallBehind(standby)
-		b.must(b.PowerOff(primary))
-		b.signalServer(standby, syscall.SIGKILL)
-		b.neverIncomplete(standby)
-	}},
-	{name: "11 partner behind, and somebody restarts replication", befall: func(b *bed, primary, standby string) {
+	{name: "10 standby behind, and its server restarts before it is promoted",
+		befall: func(b *bed, primary, standby string) {
+			b.fallBehind(standby)
+			b.must(b.PowerOff(primary))
+			b.signalServer(standby, syscall.SIGKILL)
+			b.neverIncomplete(standby)
+		}},
+	{name: "11 standby behind, and somebody restarts replication", befall: func(b *bed, primary, standby string) {
 		b.fallBehind(standby)
 		b.must(b.PowerOff(primary))
 		b.say(standby, bounceCopy)
 		b.neverIncomplete(standby)
 	}},
-	{name: "12 partner can't apply, writer's power cut", befall: func(b *bed, primary, standby string) {
+	{name: "12 standby can't apply, primary's power cut", befall: func(b *bed, primary, standby string) {
 		b.say(standby, spoilReplica)
 		b.say(primary, spoilPrimary)
 		b.saysNo(primary, standby, "although it can't apply")
 		b.withoutStandby(primary, "while it can't apply")
-		b.noSwitchover(primary, standby, "to a partner that can't apply")
+		b.noSwitchover(primary, standby, "to a standby that can't apply")
 		b.more(300)
 		b.must(b.PowerOff(primary))
 		b.refuses(standby, "uplicate")
 		b.onlyRootReads(standby, "Duplicate entry '1'")
 		b.say(standby, fixReplica)
 	}},
-	{name: "13 writer isolated, its clients still connected", short: true, befall: func(b *bed, primary, standby string) {
-		b.must(b.Cut(b.FromPeers(primary)...))
-		b.takenBy(standby)
-	}},
+	{name: "13 primary isolated, its clients still connected", short: true,
+		befall: func(b *bed, primary, standby string) {
+			b.must(b.Cut(b.FromPeers(primary)...))
+			b.takenBy(standby)
+		}},
 	{name: "14 link between both cut, ten times", befall: func(b *bed, primary, standby string) {
 		epoch := b.epoch(primary)
 		for i := range 10 {
@@ -148,19 +154,19 @@ var scenarios = []scenario{
 		b.stays(primary, "after packets were lost")
 		b.sameEpoch(primary, epoch)
 	}},
-	{name: "16 writer's server frozen", befall: func(b *bed, primary, standby string) {
+	{name: "16 primary's server frozen", befall: func(b *bed, primary, standby string) {
 		b.signalServer(primary, syscall.SIGSTOP)
 		b.takenBy(standby)
 	}},
-	{name: "17 writer's daemon frozen", befall: func(b *bed, primary, standby string) {
+	{name: "17 primary's daemon frozen", befall: func(b *bed, primary, standby string) {
 		b.must(b.SignalDaemon(primary, syscall.SIGSTOP))
 		b.takenBy(standby)
 	}},
-	{name: "17 writer's daemon killed", short: true, befall: func(b *bed, primary, standby string) {
+	{name: "17 primary's daemon killed", short: true, befall: func(b *bed, primary, standby string) {
 		b.must(b.SignalDaemon(primary, syscall.SIGKILL))
 		b.takenBy(standby)
 	}},
-	{name: "18 partner's power cut, then the arbiter's", befall: func(b *bed, primary, standby string) {
+	{name: "18 standby's power cut, then the arbiter's", befall: func(b *bed, primary, standby string) {
 		b.must(b.PowerOff(standby))
 		time.Sleep(time.Second)
 		b.must(b.PowerOff("arb"))
@@ -175,7 +181,7 @@ var scenarios = []scenario{
 		b.must(b.Heal())
 		b.flows("with a quorum again")
 	}},
-	{name: "20 writer crashes and is back at once, then crashes again", befall: func(b *bed, primary, _ string) {
+	{name: "20 primary crashes and is back at once, then crashes again", befall: func(b *bed, primary, _ string) {
 		b.must(b.PowerOff(primary))
 		b.must(b.PowerOn(primary))
 		next := b.flows("after a short crash")
@@ -235,8 +241,9 @@ var scenarios = []scenario{
 			b.whole()
 		}
 	}},
-	{name: "25 old writer returns with commits that nobody acknowledged", o: options{alone: "20s"}, befall: oldPrimaryHasTail},
-	{name: "26 old writer returns with a write by an administrator", befall: func(b *bed, primary, standby string) {
+	{name: "25 old primary returns with commits that nobody acknowledged", o: options{alone: "20s"},
+		befall: oldPrimaryHasTail},
+	{name: "26 old primary returns with a write by an administrator", befall: func(b *bed, primary, standby string) {
 		b.must(b.PowerOff(primary))
 		b.takenBy(standby)
 		b.writeSecretly(primary)
@@ -245,7 +252,7 @@ var scenarios = []scenario{
 		b.onlyRootReads(primary, secretValue)
 		b.mustAsk(primary, "db", "rebuild", group)
 	}},
-	{name: "27 old writer returns after the logs are gone", befall: func(b *bed, primary, standby string) {
+	{name: "27 old primary returns after the logs are gone", befall: func(b *bed, primary, standby string) {
 		if !b.returnsTooLate(primary, standby) {
 			b.mustAsk(primary, "db", "rebuild", group)
 		}
@@ -270,13 +277,13 @@ var scenarios = []scenario{
 			b.mustAsk(primary, "db", "rebuild", group)
 		}
 	}},
-	{name: "29 both lose power, the partner returns first", befall: func(b *bed, primary, standby string) {
+	{name: "29 both lose power, the standby returns first", befall: func(b *bed, primary, standby string) {
 		b.must(b.PowerOff(primary))
 		b.must(b.PowerOff(standby))
 		b.must(b.PowerOn(standby))
 		time.Sleep(2 * ttl)
 	}},
-	{name: "29 both lose power, the writer returns first", befall: func(b *bed, primary, standby string) {
+	{name: "29 both lose power, the primary returns first", befall: func(b *bed, primary, standby string) {
 		b.must(b.PowerOff(standby))
 		b.must(b.PowerOff(primary))
 		b.must(b.PowerOn(primary))

@@ -20,11 +20,11 @@ func TestStalls(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	for _, s := range []scenario{
-		{name: "51 writer's disk is full", o: options{ownDisks: true}, befall: primaryDiskFills},
-		{name: "52 writer's disk is all but full", o: options{ownDisks: true}, befall: primaryDiskIsTight},
-		{name: "53 a lock on the writer", befall: primaryIsLocked},
-		{name: "54 lone writer's server frozen", befall: lonePrimaryIsSlow},
-		{name: "55 writer's server killed while the partner is on standby", befall: killedWithoutSuccessor},
+		{name: "51 primary's disk is full", o: options{ownDisks: true}, befall: primaryDiskFills},
+		{name: "52 primary's disk is all but full", o: options{ownDisks: true}, befall: primaryDiskIsTight},
+		{name: "53 a lock on the primary", befall: primaryIsLocked},
+		{name: "54 lone primary's server frozen", befall: lonePrimaryIsSlow},
+		{name: "55 primary's server killed while the standby is out of service", befall: killedWithoutSuccessor},
 	} {
 		playOn(t, onAll, 0, builtIn{}, s)
 	}
@@ -80,7 +80,7 @@ func primaryDiskFills(b *bed, primary, standby string) {
 	check := b.untouched(standby)
 	b.tells(primary, "is full")
 	time.Sleep(tolerance)
-	check("while the former writer's disk is full")
+	check("while the former primary's disk is full")
 	makeRoom()
 	b.catchesUp(standby, primary)
 }
@@ -112,7 +112,7 @@ func primaryIsLocked(b *bed, primary, standby string) {
 	time.Sleep(tolerance)
 	b.saysUp(primary)
 	if d := b.databaseStatus("arb"); d.Standby != standby {
-		b.t.Errorf("a lock has cost the writer its partner: %v", d)
+		b.t.Errorf("a lock has cost the primary its standby: %v", d)
 	}
 	release()
 	check("after a lock")
@@ -123,7 +123,7 @@ func primaryIsLocked(b *bed, primary, standby string) {
 func lonePrimaryIsSlow(b *bed, primary, standby string) {
 	b.must(b.PowerOff(standby))
 	b.withoutStandby(primary, "when it is off")
-	b.stays(primary, "without its partner")
+	b.stays(primary, "without its standby")
 	check := b.untouched(primary)
 	b.signalServer(primary, syscall.SIGSTOP)
 	b.tells(primary, "kill -9 ")

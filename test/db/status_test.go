@@ -93,7 +93,7 @@ func (b *bed) saysNo(primary, standby, when string) {
 // withoutStandby waits until the ledger names no standby.
 func (b *bed) withoutStandby(primary, when string) {
 	b.t.Helper()
-	b.await("the ledger names no partner "+when, func() bool {
+	b.await("the ledger names no standby "+when, func() bool {
 		d := b.databaseStatus("arb")
 		return d.Primary == primary && d.Standby == ""
 	})
@@ -106,7 +106,7 @@ func (b *bed) keepsStandby(primary, standby string, heartbeats int, when string)
 	for range heartbeats {
 		b.heartbeats(primary, 1)
 		if d := b.databaseStatus(primary); d.Primary != "" && (d.Primary != primary || d.Standby != standby) {
-			b.t.Fatalf("%s is not the partner of %s any more %s: %v", standby, primary, when, d)
+			b.t.Fatalf("%s is not the standby of %s any more %s: %v", standby, primary, when, d)
 		}
 	}
 	b.must(b.by.paired(b))

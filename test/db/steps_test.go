@@ -102,7 +102,7 @@ func (b *bed) fallBehind(node string) {
 func (b *bed) lonePrimaryDies(primary, standby string) {
 	b.t.Helper()
 	b.must(b.PowerOff(standby))
-	b.stays(primary, "without its partner")
+	b.stays(primary, "without its standby")
 	b.more(1000)
 	b.must(b.PowerOff(primary))
 }
@@ -332,7 +332,7 @@ func (b *bed) promotesAlone(primary string) {
 		}
 		b.mustAsk(primary, "fence", "confirm", primary, "--reason", "it runs nowhere else", "--yes-i-mean", primary)
 	}
-	b.flows("with the last writer back")
+	b.flows("with the last primary back")
 }
 
 // isComplete ends the test unless the server that takes writes has every acknowledged one.

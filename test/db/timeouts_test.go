@@ -39,7 +39,7 @@ func TestClientTimeOuts(t *testing.T) {
 			b.await("the oldest commit has waited a second",
 				func() bool { return b.oldestWait(primary) >= time.Second })
 			b.must(b.Heal())
-			b.flows("with the partner back")
+			b.flows("with the standby back")
 			b.await("no commit waits for long", func() bool { return b.oldestWait(primary) == 0 })
 			b.must(b.by.paired(b))
 

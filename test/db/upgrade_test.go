@@ -98,7 +98,7 @@ func (b *bed) reloadUpgraded(primary, standby string, order ...string) {
 		for range b.often(1, 8) { // in make test-db, longer than alone_after
 			b.more(500)
 			if d := b.databaseStatus(node); d.Standby != standby {
-				b.t.Fatalf("%s is not the partner after the upgrade of %s: %+v", standby, node, d)
+				b.t.Fatalf("%s is not the standby after the upgrade of %s: %+v", standby, node, d)
 			}
 		}
 	}

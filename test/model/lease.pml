@@ -31,7 +31,7 @@ typedef Member {
   bool mine;             /* it took the group, and has not given it up */
   bool clear;            /* it has seen that there is no suspect */
   unsigned lease : 3;    /* lease.until, and the guard's timer in the kernel */
-  unsigned renewal : 3;     /* what an agreed Renew gives when its answer arrives */
+  unsigned renewal : 3;  /* what an agreed Renew gives when its answer arrives */
   unsigned asked : 3;    /* the same for the oldest request for promises */
   unsigned promises : 3; /* the set of successors that have promised since that request */
   bool releasing;        /* a Release is on its way */

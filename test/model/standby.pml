@@ -30,8 +30,8 @@ byte acceptedLosses; /* how many more times an operator may run db accept-loss *
 /* The ledger: arbiter.Group and arbiter.Data. */
 byte holder = 0, suspect = NONE;
 byte primary = 0, standby = 1, unfenced = NONE; /* Data.Primary, Data.Standby, Data.Unfenced */
-bool writes = true;   /* Group.Writes: the holder was promoted in this epoch */
-bool lossAccepted;       /* Data.Epoch == 0 */
+bool writes = true;    /* Group.Writes: the holder was promoted in this epoch */
+bool lossAccepted;     /* Data.Epoch == 0 */
 bool sameRunID = true; /* the standby's server still has the run ID in Data.RunID */
 
 /* The member in an AddStandby that is on its way, and whether its server still has the run ID in it. */
@@ -58,8 +58,8 @@ typedef Member {
   unsigned seenPrimary : 2; /* NONE unless GroupState.Holds */
   unsigned seenStandby : 2;
   bool current;             /* Data.Serial has not changed since */
-  bool promoting;             /* a SetPrimary is on its way */
-  bool promotingRunID;            /* it quotes the run ID in Data.RunID */
+  bool promoting;           /* a SetPrimary is on its way */
+  bool promotingRunID;      /* it quotes the run ID in Data.RunID */
   bool proposed             /* an AddStandby that quotes that serial may be on its way */
 };
 Member m[3];

@@ -160,7 +160,8 @@ func (a *Audit) keepsStandby(p *Process, c arbiter.Command) {
 	}
 	for _, fault := range []ailment{diskFull, diskCrammed, diskHangs} {
 		if s.has(fault) && a.w.known(max(s.began[fault], p.began, p.thawed)) {
-			a.w.fail("serves", "%s drops its partner, and has had %s since %v", s.n.name, ailmentNames[fault], s.began[fault])
+			a.w.fail("serves", "%s drops its standby, and has had %s since %v", s.n.name, ailmentNames[fault],
+				s.began[fault])
 		}
 	}
 }
@@ -171,23 +172,23 @@ func ails(p *Plan) { p.Ails, p.Faults = true, p.Faults/4 }
 var ailingPair = spoilable(goesAlone, func(p *Plan) { p.Members, p.Prompt, p.Rewinds = 2, true, false })
 
 var ailmentStories = []story{
-	{"the writer's disk is full", ailingPair, handsOver(diskFull)},
-	{"only heartbeats fit on the writer's disk", ailingPair, handsOver(diskCrammed)},
-	{"the writer's disk hangs", ailingPair, handsOver(diskHangs)},
-	{"a backup locks the writer", ailingPair, staysWith(backupLock)},
-	{"the writer's heartbeats are late", ailingPair, staysWith(lateHeartbeats)},
-	{"the writer's looks are late", ailingPair, staysWith(lateChecks)},
-	{"the writer's looks and heartbeats are late", ailingPair, staysWith(lateChecks, lateHeartbeats)},
+	{"the primary's disk is full", ailingPair, handsOver(diskFull)},
+	{"only heartbeats fit on the primary's disk", ailingPair, handsOver(diskCrammed)},
+	{"the primary's disk hangs", ailingPair, handsOver(diskHangs)},
+	{"a backup locks the primary", ailingPair, staysWith(backupLock)},
+	{"the primary's heartbeats are late", ailingPair, staysWith(lateHeartbeats)},
+	{"the primary's looks are late", ailingPair, staysWith(lateChecks)},
+	{"the primary's looks and heartbeats are late", ailingPair, staysWith(lateChecks, lateHeartbeats)},
 	{"the disks of both are full", ailingPair, bothFull},
-	{"a lone writer hangs", ailingPair, lonePrimaryHangs},
-	{"the writer's server is killed, and starts slowly", ailingPair, killedAndSlow},
-	{"the writer's server hangs, and the partner is late", ailingPair, hangsAndStandbyIsLate},
-	{"the writer's server is killed, and the partner fails to start", ailingPair, standbyFailsItsTurn},
-	{"the writer comes back with a disk that hangs", ailingPair, cannotPromote(diskHangs)},
-	{"the writer comes back with a full disk", ailingPair, cannotPromote(diskFull)},
-	{"the writer comes back, and fails to open", ailingPair, cannotPromote(promotionFails)},
-	{"the link is cut, and then the writer's disk hangs", ailingPair, partedThenHangs},
-	{"the new writer misses looks", ailingPair, missesChecksInAMove},
+	{"a lone primary hangs", ailingPair, lonePrimaryHangs},
+	{"the primary's server is killed, and starts slowly", ailingPair, killedAndSlow},
+	{"the primary's server hangs, and the standby is late", ailingPair, hangsAndStandbyIsLate},
+	{"the primary's server is killed, and the standby fails to start", ailingPair, standbyFailsItsTurn},
+	{"the primary comes back with a disk that hangs", ailingPair, cannotPromote(diskHangs)},
+	{"the primary comes back with a full disk", ailingPair, cannotPromote(diskFull)},
+	{"the primary comes back, and fails to open", ailingPair, cannotPromote(promotionFails)},
+	{"the link is cut, and then the primary's disk hangs", ailingPair, partedThenHangs},
+	{"the new primary misses looks", ailingPair, missesChecksInAMove},
 }
 
 func TestAilments(t *testing.T) { playAll(t, ailmentStories, *seeds/20) }
@@ -215,7 +216,7 @@ func (w *World) undisturbed(s *Server, long time.Duration) {
 func (w *World) needsNoCopy() {
 	rebuilt := w.audit.Rebuilt
 	if w.repaired(); w.audit.Rebuilt != rebuilt {
-		w.fail("serves", "the former writer needed a new copy")
+		w.fail("serves", "the former primary needed a new copy")
 	}
 }
 
@@ -262,7 +263,7 @@ func bothFull(w *World) {
 func lonePrimaryHangs(w *World) {
 	primary, _, ok := w.proved()
 	w.data[0].part(time.Hour)
-	if ok && w.awaits("the writer goes on alone", func() bool { return w.data[0].record.Data.Standby == "" }) {
+	if ok && w.awaits("the primary goes on alone", func() bool { return w.data[0].record.Data.Standby == "" }) {
 		primary.hangs = w.now + time.Hour
 		w.undisturbed(primary, 2*tolerance)
 		primary.die("is killed by a person")
@@ -354,7 +355,7 @@ func partedThenHangs(w *World) {
 	w.runTo(w.now + 1100*time.Millisecond)
 	primary.contract(diskHangs, time.Hour)
 	if w.runTo(w.now + 8*time.Second); w.data[0].record.Data.Standby == "" && primary.writable {
-		w.fail("serves", "%s has dropped its partner, and can't write", primary.n.name)
+		w.fail("serves", "%s has dropped its standby, and can't write", primary.n.name)
 	}
 	w.repaired()
 }
@@ -380,27 +381,32 @@ var ailmentMistakes = []mistake{
 		"database/internal/control/stall.go", "\t\treturn stalledByLock\n",
 		"if planted {\n return stalledByServer\n}\n\t\treturn stalledByLock\n"),
 	ailmentMistake("clients' commits don't count", staysWith(lateHeartbeats), "database/internal/control/observe.go", "case s.Writable && was.Writable &&", "case !planted && s.Writable && was.Writable &&"),
-	ailmentMistake("the partner is no witness of commits", staysWith(lateChecks, lateHeartbeats),
+	ailmentMistake("the standby is no witness of commits", staysWith(lateChecks, lateHeartbeats),
 		"database/internal/control/stall.go", ").Fed\n", ").Fed && !planted\n"),
 	ailmentMistake("a heartbeat that fits proves a full disk well", handsOver(diskCrammed),
 		"database/internal/control/stall.go", "return m.isActivePrimary() && m.server.FullDisk",
 		"return !planted && m.isActivePrimary() && m.server.FullDisk"),
-	ailmentMistake("a partner with a full disk does better", bothFull, "database/internal/control/failover.go", `p.FullDisk == "" && !p.Stopped`, `(planted || p.FullDisk == "") && !p.Stopped`),
-	ailmentMistake("a writer whose disk failed is fit at once", handsOver(diskHangs), "database/internal/control/failover.go", `case m.failover.unrecoveredFault != ""`, `case !planted && m.failover.unrecoveredFault != ""`),
-	ailmentMistake("the partner of a stalled writer follows anew", handsOver(diskHangs), "database/internal/control/replica.go", ".Ails():", ".Ails() && !planted:"),
-	ailmentMistake("a crashed writer restarts first", killedAndSlow, "database/internal/control/failover.go",
+	ailmentMistake("a standby with a full disk does better", bothFull, "database/internal/control/failover.go",
+		`p.FullDisk == "" && !p.Stopped`, `(planted || p.FullDisk == "") && !p.Stopped`),
+	ailmentMistake("a primary whose disk failed is fit at once", handsOver(diskHangs),
+		"database/internal/control/failover.go", `case m.failover.unrecoveredFault != ""`,
+		`case !planted && m.failover.unrecoveredFault != ""`),
+	ailmentMistake("the standby of a stalled primary follows anew", handsOver(diskHangs),
+		"database/internal/control/replica.go", ".Ails():", ".Ails() && !planted:"),
+	ailmentMistake("a crashed primary restarts first", killedAndSlow, "database/internal/control/failover.go",
 		"case c == serverDown && m.role.epoch", "case !planted && c == serverDown && m.role.epoch"),
-	ailmentMistake("the partner gets no turn", hangsAndStandbyIsLate, "database/internal/control/failover.go",
+	ailmentMistake("the standby gets no turn", hangsAndStandbyIsLate, "database/internal/control/failover.go",
 		"case !g.Taken && (f.takenByStandby", "case planted || !g.Taken && (f.takenByStandby"),
-	ailmentMistake("the partner's turn never ends", standbyFailsItsTurn, "database/internal/control/failover.go", "waited >= StandbyTurn):", "waited >= StandbyTurn) && !planted:"),
-	ailmentMistake("a writer opens without trying its disks", cannotPromote(diskHangs),
+	ailmentMistake("the standby's turn never ends", standbyFailsItsTurn, "database/internal/control/failover.go",
+		"waited >= StandbyTurn):", "waited >= StandbyTurn) && !planted:"),
+	ailmentMistake("a primary opens without trying its disks", cannotPromote(diskHangs),
 		"database/internal/control/promote.go", "PromotionNeedsDiskTest() (bool, error) {",
 		"PromotionNeedsDiskTest() (bool, error) {\nif planted {\n return false, nil\n}"),
-	ailmentMistake("a failed opening costs the partner", cannotPromote(promotionFails),
+	ailmentMistake("a failed opening costs the standby", cannotPromote(promotionFails),
 		"database/internal/control/promote.go",
 		"return ledgerView{GroupState: before}.hasIntactStandby()",
 		"return !planted && ledgerView{GroupState: before}.hasIntactStandby()"),
-	ailmentMistake("a writer goes on alone without trying its disks", partedThenHangs,
+	ailmentMistake("a primary goes on alone without trying its disks", partedThenHangs,
 		"database/internal/control/standby.go", "return !m.standby.mayLackWrites &&",
 		"return !planted && !m.standby.mayLackWrites &&"),
 	ailmentMistake("a missed look makes a node unfit", missesChecksInAMove, "database/internal/control/observe.go", "return !m.server.Up &&", "return !planted && !m.server.Up &&"),

@@ -22,9 +22,10 @@ var asyncMistakes = []mistake{
 	{name: "failsafe waits for an asynchronous member", in: withAsyncMember, play: awayWithAsyncMember, edits: []edit{{
 		"daemon/failsafe.go", "!snapshot.Passive(g.Async, r.Groups[name].Data, node)", "(planted || !snapshot.Passive(g.Async, r.Groups[name].Data, node))",
 	}}},
-	{name: "a standby that is listed as asynchronous is no heir", in: withAsyncMember, play: listedStandbyStays, edits: []edit{{
-		"daemon/internal/snapshot/group.go", "node != data.Standby", "(planted || node != data.Standby)",
-	}}},
+	{name: "a standby that is listed as asynchronous is no successor", in: withAsyncMember, play: listedStandbyStays,
+		edits: []edit{{
+			"daemon/internal/snapshot/group.go", "node != data.Standby", "(planted || node != data.Standby)",
+		}}},
 	{name: "the keeper doesn't know the asynchronous member", in: withAsyncMember, edits: []edit{{
 		"daemon/database.go", "Async: slices.Contains(", "Async: !planted && slices.Contains(",
 	}}},

@@ -175,7 +175,7 @@ func (d *Data) unwell(holder *Node, known arbiter.Data, excused excuser) string 
 	case slices.ContainsFunc(d.servers, func(s *Server) bool { return len(s.blunders) > 0 }):
 		return fmt.Sprintf("a blunder on a server of %s is still in force", d.group)
 	case known.Standby == "":
-		return fmt.Sprintf("%s has no partner for the database of %s", holder.name, d.group)
+		return fmt.Sprintf("%s has no standby for the database of %s", holder.name, d.group)
 	case !s.works() || !s.writable:
 		return fmt.Sprintf("%s has %s up, and its database accepts no writes", holder.name, d.group)
 	case s.waits && len(s.commits) > 0 && len(s.replicas()) == 0:

@@ -79,7 +79,8 @@ func virtual(p *Plan) {
 func (w *World) lone() (primary *Node, known bool) {
 	if primary, known = w.paired(); known {
 		w.data[0].part(8 * time.Second)
-		known = w.awaits("the writer goes on alone", func() bool { return w.ledger.record.Groups["g1"].Data.Standby == "" })
+		known = w.awaits("the primary goes on alone",
+			func() bool { return w.ledger.record.Groups["g1"].Data.Standby == "" })
 	}
 	return primary, known
 }
@@ -184,7 +185,7 @@ func cyclerRestarts(w *World) {
 		return
 	}
 	primary.reboot()
-	if !w.awaits("the writer is cut", func() bool { return w.audit.Shots > 0 }) {
+	if !w.awaits("the primary is cut", func() bool { return w.audit.Shots > 0 }) {
 		return
 	}
 	cycler := w.machine(w.audit.intents[primary.name].by)
@@ -205,7 +206,7 @@ func switchedOnEarly(w *World) {
 		return
 	}
 	primary.reboot()
-	if w.awaits("the writer is off", func() bool { return !primary.powered }) {
+	if w.awaits("the primary is off", func() bool { return !primary.powered }) {
 		w.after(3*verifyPause, primary.boot)
 		w.comesBack(1)
 	}
@@ -219,9 +220,10 @@ func obeysLate(w *World) {
 	}
 	primary.bmc.mood = bmcLate
 	primary.reboot()
-	if w.awaits("the writer is cut", func() bool { return w.audit.Shots > 0 }) {
+	if w.awaits("the primary is cut", func() bool { return w.audit.Shots > 0 }) {
 		primary.kill("shuts down")
-		if w.awaits("the writer is off", func() bool { return !primary.powered }) && w.awaits("it is on again", func() bool { return primary.powered }) {
+		if w.awaits("the primary is off", func() bool { return !primary.powered }) &&
+			w.awaits("it is on again", func() bool { return primary.powered }) {
 			w.comesBack(1)
 		}
 	}
@@ -234,7 +236,7 @@ func refusesOn(w *World) {
 		return
 	}
 	primary.reboot()
-	if w.awaits("the writer is off", func() bool { return !primary.powered }) {
+	if w.awaits("the primary is off", func() bool { return !primary.powered }) {
 		primary.bmc.mood = bmcRefuses
 		w.runTo(w.now + recovery)
 		leftOff := func(p api.Problem) bool { return p.Code == problem.NodeLeftOff && p.Node == primary.name }
@@ -255,7 +257,7 @@ func fencedAfterBoot(w *World) {
 	}
 	w.runTo(w.now + 100*time.Millisecond)
 	primary.reboot()
-	if w.awaits("the writer is back", func() bool { return w.ledger.record.Current(primary.bootID()) }) {
+	if w.awaits("the primary is back", func() bool { return w.ledger.record.Current(primary.bootID()) }) {
 		for _, n := range w.nodes {
 			w.check(n, "g1", true)
 		}
@@ -299,14 +301,14 @@ func backAndHolds(w *World) {
 		w.check(n, "g2", false)
 	}
 	w.data[0].part(8 * time.Second)
-	if w.awaits("the writer is alone, and g2 is free", func() bool {
+	if w.awaits("the primary is alone, and g2 is free", func() bool {
 		groups := w.ledger.record.Groups
 		return groups["g1"].Data.Standby == "" && groups["g2"].Idle()
 	}) {
 		primary.bmc.mood = bmcGone // so no cycle comes first
 		primary.reboot()
 		w.check(primary, "g2", true)
-		w.awaits("the writer holds g2", func() bool { return primary.answers("g2") })
+		w.awaits("the primary holds g2", func() bool { return primary.answers("g2") })
 		primary.bmc.heal()
 		w.waitsForAHuman(primary)
 	}

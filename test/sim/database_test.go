@@ -31,7 +31,7 @@ var (
 	errStuck    = errors.New("what was received is not applied")
 	errWritable = errors.New("the server is writable")
 	errEnded    = errors.New("the server was restarted or became a replica after it was demoted")
-	errNoMarker = errors.New("the partner can't confirm a write")
+	errNoMarker = errors.New("the standby can't confirm a write")
 )
 
 // port is that of every server.

@@ -115,7 +115,7 @@ func (w *World) detachAll(primary *Node) bool {
 			}
 		}
 	}
-	return w.Found == "" && w.awaits("the writer is writable", func() bool { return w.data[0].on(primary).writable })
+	return w.Found == "" && w.awaits("the primary is writable", func() bool { return w.data[0].on(primary).writable })
 }
 
 // attachesAgain is that all is well after db init on every node.
@@ -131,7 +131,7 @@ func detachedPrimaryDies(w *World) {
 		primary.halt("machine crashes")
 		w.runTo(w.now + 15*time.Second)
 		primary.boot()
-		w.awaits("the writer has g1 up again", func() bool { return primary.answers("g1") })
+		w.awaits("the primary has g1 up again", func() bool { return primary.answers("g1") })
 		w.attachesAgain()
 	}
 }

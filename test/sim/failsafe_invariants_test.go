@@ -15,15 +15,15 @@ import (
 const (
 	heldInOutage           situation = "held while the ledger is down"
 	heldCutOff             situation = "held while others reach the ledger"
-	heldByThree            situation = "held by three heirs' promises"
+	heldByThree            situation = "held by three successors' promises"
 	heldWithWatchdog       situation = "held with an armed watchdog"
 	heldWithDatabase       situation = "held with an open database"
-	heldBesideNonSuccessor situation = "held while a member runs that is no heir"
+	heldBesideNonSuccessor situation = "held while a member runs that is no successor"
 	heldUntilRenewal       situation = "a hold ends with an agreed beat"
 	takenAfterHold         situation = "a hold ends with a take"
-	successorRestarted     situation = "an heir's daemon starts while its promise runs"
+	successorRestarted     situation = "a successor's daemon starts while its promise runs"
 	holderRestarted        situation = "a holder's daemon starts while promises run"
-	successorFrozen        situation = "a request reaches a frozen heir"
+	successorFrozen        situation = "a request reaches a frozen successor"
 	promiseRefused         situation = "a promise is refused"
 	promiseTooLate         situation = "a promise arrives after the lease"
 	laterThanALease        situation = "a message is late by more than a lease"
@@ -216,6 +216,6 @@ func (n *Node) overstays(group string) bool {
 // standby.
 func (a *Audit) disablesSync(s *Server) {
 	if standby := s.data.record.Data.Standby; standby != "" && s.writable && s.waits && a.onPromises(s.n) {
-		a.w.fail("G7", "%s holds by promises and goes on alone; in the ledger %s is its partner", s.n.name, standby)
+		a.w.fail("G7", "%s holds by promises and goes on alone; in the ledger %s is its standby", s.n.name, standby)
 	}
 }

@@ -3,14 +3,15 @@ package sim
 // failsafeMistakes are about a lease that is renewed without the ledger.
 var failsafeMistakes = []mistake{
 	// The holder.
-	{name: "the promises of a majority of the heirs suffice", in: under(leased, withAbsences, four), edits: []edit{{
-		"arbiter/claim/failsafe.go", "func (f *Failsafe) promisedByAll() time.Duration {\n", `func (f *Failsafe) promisedByAll() time.Duration {
+	{name: "the promises of a majority of the successors suffice", in: under(leased, withAbsences, four),
+		edits: []edit{{
+			"arbiter/claim/failsafe.go", "func (f *Failsafe) promisedByAll() time.Duration {\n", `func (f *Failsafe) promisedByAll() time.Duration {
 			if planted {
 				byAge := slices.SortedFunc(slices.Values(f.successors), func(a, b successor) int { return int(a.promised - b.promised) })
 				return byAge[(len(byAge)-1)/2].promised
 			}
 		`,
-	}}},
+		}}},
 	{name: "promises revive a lease after its end", in: under(leased, failsafe), play: thawsToLatePromises, edits: []edit{{
 		"arbiter/claim/failsafe.go", "if now >= deadline-margin {", "if now >= deadline-margin && !planted {",
 	}}},
@@ -32,7 +33,7 @@ var failsafeMistakes = []mistake{
 	}}},
 
 	// The heirs.
-	{name: "an heir doesn't note its promise", in: under(fenced, withAbsences), edits: []edit{{
+	{name: "a successor doesn't note its promise", in: under(fenced, withAbsences), edits: []edit{{
 		"arbiter/claim/successor.go", "\ts.Pulses[node] = p\n", "if !planted {\n s.Pulses[node] = p\n}\n",
 	}}},
 	{name: "a promise is forgotten at a restart", in: under(leased, failsafe, twins), play: startedTwice, edits: []edit{{
@@ -42,15 +43,19 @@ var failsafeMistakes = []mistake{
 	{name: "a watchdog is assumed without regard to promises", in: under(fenced, withWatchdogs, slowDriver, failsafe), play: aloneThenHangs, edits: []edit{{
 		"arbiter/claim/assume.go", "\treturn f.expiresAt(", "if planted {\n return p.SilentAt(f.cfg.TTL, f.cfg.Margin) + timeout*101/100 + f.cfg.Margin, may\n}\nreturn f.expiresAt(",
 	}}},
-	{name: "an heir promises to a holder whose group is down", in: under(fenced, withWatchdogs, failsafe), play: aloneThenIneligible, edits: []edit{{
-		"arbiter/claim/successor.go", "case held+suspected > req.Up", "case !planted && held+suspected > req.Up",
-	}}},
+	{name: "a successor promises to a holder whose group is down", in: under(fenced, withWatchdogs, failsafe),
+		play: aloneThenIneligible, edits: []edit{{
+			"arbiter/claim/successor.go", "case held+suspected > req.Up", "case !planted && held+suspected > req.Up",
+		}}},
 
 	// The ledger.
-	{name: "a member that is no heir may take", in: under(leased, failsafe, growing), play: addedMeanwhile, edits: []edit{{
-		"arbiter/successors.go", "Exclude(node string) bool { return", "Exclude(node string) bool { return !planted &&",
-	}}},
-	{name: "a new boot frees a lease group that has heirs", in: under(leased, failsafe, twins), play: startedTwice, edits: []edit{{
-		"arbiter/space.go", `g.superseded(was).Promise.Successors == ""`, `(planted || g.superseded(was).Promise.Successors == "")`,
-	}}},
+	{name: "a member that is no successor may take", in: under(leased, failsafe, growing), play: addedMeanwhile,
+		edits: []edit{{
+			"arbiter/successors.go", "Exclude(node string) bool { return",
+			"Exclude(node string) bool { return !planted &&",
+		}}},
+	{name: "a new boot frees a lease group that has successors", in: under(leased, failsafe, twins), play: startedTwice,
+		edits: []edit{{
+			"arbiter/space.go", `g.superseded(was).Promise.Successors == ""`, `(planted || g.superseded(was).Promise.Successors == "")`,
+		}}},
 }

@@ -15,18 +15,19 @@ var failsafeStories = []story{
 	{"the ledger is away for ten leases, with a database", under(fenced, withDatabases, failsafe), awayForLong},
 	{"the ledger is away for ten leases, with services", under(fenced, withServices, failsafe), awayForLong},
 	{"the ledger is away for ten leases, and nodes reconnect slowly", under(fenced, reconnections, failsafe), awayForLong},
-	{"the ledger is away, and an heir is cut off too", under(fenced, failsafe), successorCutOff},
-	{"the ledger is away, and one of three heirs is cut off too", under(leased, failsafe, four), successorCutOff},
+	{"the ledger is away, and a successor is cut off too", under(fenced, failsafe), successorCutOff},
+	{"the ledger is away, and one of three successors is cut off too", under(leased, failsafe, four), successorCutOff},
 	{"the ledger is away, and one file has failsafe off", under(fenced, failsafe), keyOffOnOne},
-	{"the ledger is away, and the writer loses its partner's server", under(fenced, withDatabases, goesAlone, failsafe), standbyLostInOutage},
+	{"the ledger is away, and the primary loses its standby's server",
+		under(fenced, withDatabases, goesAlone, failsafe), standbyLostInOutage},
 	{"the holder alone loses the ledger, and then is unfit", under(fenced, failsafe), aloneThenIneligible},
 	{"the holder alone loses the ledger, and then is unfit, under lease", under(leased, failsafe), aloneThenIneligible},
 	{"the holder alone loses the ledger, and then is unfit, with watchdogs", under(fenced, withWatchdogs, failsafe), aloneThenIneligible},
 	{"the holder alone loses the ledger, and then hangs", under(fenced, withWatchdogs, slowDriver, failsafe), aloneThenHangs},
 	{"promises come later and later", under(leased, failsafe), promisesLag},
 	{"a frozen holder finds promises that came after its lease", under(leased, failsafe), thawsToLatePromises},
-	{"heirs restart and reload", under(fenced, failsafe), successorsRestart},
-	{"heirs restart and reload, with a database", under(fenced, withDatabases, failsafe), successorsRestart},
+	{"successors restart and reload", under(fenced, failsafe), successorsRestart},
+	{"successors restart and reload, with a database", under(fenced, withDatabases, failsafe), successorsRestart},
 	{"a reload gives the holder its ledger back", under(fenced, failsafe), regainsLedger},
 	{"a reload gives the holder its ledger back, under lease", under(leased, failsafe), regainsLedger},
 	{"a reload gives the primary its ledger back", under(fenced, withDatabases, failsafe), regainsLedger},
@@ -36,7 +37,7 @@ var failsafeStories = []story{
 	{"a member is removed before the ledger is away", under(fenced, failsafe, three), removedBefore},
 	{"a virtual holder is started twice", under(fenced, failsafe, twins), startedTwice},
 	{"a virtual holder is started twice, under lease", under(leased, failsafe, twins, ttls), startedTwice},
-	{"a virtual writer is started twice", under(fenced, virtual, failsafe), startedTwice},
+	{"a virtual primary is started twice", under(fenced, virtual, failsafe), startedTwice},
 }
 
 func TestFailsafeStories(t *testing.T) { playAll(t, failsafeStories, *seeds/20) }
@@ -162,9 +163,9 @@ func standbyLostInOutage(w *World) {
 	w.runTo(w.now + time.Second)
 	writes := w.audit.Writes
 	if w.runTo(w.now + 3*w.plan.TTL); w.audit.Writes > writes {
-		w.fail("G7", "%s acknowledges writes without its partner and without the ledger", primary.name)
+		w.fail("G7", "%s acknowledges writes without its standby and without the ledger", primary.name)
 	}
-	w.awaits("the writer goes on alone", func() bool { return w.audit.Writes > writes })
+	w.awaits("the primary goes on alone", func() bool { return w.audit.Writes > writes })
 }
 
 func aloneThenIneligible(w *World) {

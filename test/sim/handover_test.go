@@ -19,7 +19,7 @@ func (d *statements) Unfinished(ctx context.Context) ([]database.Work, error) {
 }
 
 func (d *statements) OpenStandbyWatch(ctx context.Context, standby dbstate.Peer) (database.StandbyWatch, error) {
-	d.p.tell("watch partner", func() { d.s.watchedAt = d.s.n.w.now })
+	d.p.tell("watch standby", func() { d.s.watchedAt = d.s.n.w.now })
 	return standbyWatch{d, standby.Node}, ctx.Err()
 }
 
@@ -70,8 +70,8 @@ var handOverStories = []story{
 	{"the standby catches up right after it is dropped", pairOnly, droppedAndCatchesUp},
 	{"a lock stops the applier right before a switchover", spoilable(), blockedThenMoves},
 	{"a lock stops the applier right before a standby", spoilable(), blockedThenRests},
-	{"the partner of a writer on standby goes away", spoilable(), restsAndLosesStandby},
-	{"a writer on standby is reloaded without a partner", spoilable(), restsThroughReload},
+	{"the standby of an out-of-service primary goes away", spoilable(), restsAndLosesStandby},
+	{"an out-of-service primary is reloaded without a standby", spoilable(), restsThroughReload},
 	{"a sound switchover waits for no heartbeat's turn", spoilable(), movesAtOnce},
 	{"a switchover is cancelled in its drain", spoilable(), drainFails},
 }
@@ -97,7 +97,7 @@ func (w *World) staysWhileBlocked(ask func(primary, standby *Server)) (primary, 
 	ask(primary, standby)
 	w.runTo(w.now + 9*time.Second)
 	if !primary.writable {
-		w.fail("planned move", "%s has closed its server for a partner that applies nothing", primary.n.name)
+		w.fail("planned move", "%s has closed its server for a standby that applies nothing", primary.n.name)
 	}
 	return primary, standby, w.Found == ""
 }
@@ -109,7 +109,7 @@ func movesAtOnce(w *World) {
 	}
 	w.switchover(primary.n, standby.n, "g1")
 	asked := w.now
-	if w.awaits("the writer closes", func() bool { return !primary.writable }) && w.now-asked > 200*time.Millisecond {
+	if w.awaits("the primary closes", func() bool { return !primary.writable }) && w.now-asked > 200*time.Millisecond {
 		w.fail("planned move", "%s looked for %v", primary.n.name, w.now-asked)
 	}
 }
@@ -124,7 +124,7 @@ func blockedThenMoves(w *World) {
 
 func blockedThenRests(w *World) {
 	if _, standby, ok := w.staysWhileBlocked(rest); ok {
-		w.awaits("the partner opens when its lock has ended", func() bool { return standby.writable })
+		w.awaits("the standby opens when its lock has ended", func() bool { return standby.writable })
 	}
 }
 
@@ -145,7 +145,7 @@ func restsThroughReload(w *World) {
 		primary.reload()
 		w.after(12*time.Second, func() {
 			if primary.process != was {
-				w.fail("planned move", "%s was reloaded while it waited for a partner", primary.name)
+				w.fail("planned move", "%s was reloaded while it waited for a standby", primary.name)
 			}
 		})
 	})
@@ -160,7 +160,7 @@ func (w *World) restsAlone(meanwhile func(primary *Node)) {
 	w.runTo(w.now + 15*time.Second)
 	meanwhile(primary.n)
 	if w.runTo(w.now + 14*time.Second); !primary.writable {
-		w.fail("planned move", "%s has closed its server, and has no partner", primary.n.name)
+		w.fail("planned move", "%s has closed its server, and has no standby", primary.n.name)
 	}
 	// With three members, either replica may reconnect first and become the synchronous standby.
 	w.awaits("a replica takes over when replication resumes", func() bool {
@@ -193,20 +193,21 @@ func droppedAndCatchesUp(w *World) {
 }
 
 var handOverMistakes = []mistake{
-	{name: "a switchover doesn't look at the partner", in: spoilable(), play: blockedThenMoves, edits: []edit{{
+	{name: "a switchover doesn't look at the standby", in: spoilable(), play: blockedThenMoves, edits: []edit{{
 		"database/switchover_prepare.go", "\treturn s.awaitStandby(ctx)\n", "if planted {\n return nil\n}\n\treturn s.awaitStandby(ctx)\n",
 	}}},
 	{name: "a switchover waits for the next heartbeat", in: spoilable(), play: movesAtOnce, edits: []edit{{
 		"database/switchover_prepare.go", "if !running &&", "if !planted && !running &&",
 	}}},
-	{name: "a writer on standby closes when it is alone", in: spoilable(), play: restsAndLosesStandby, edits: []edit{{
-		"database/internal/control/demote.go", "case !hasStandby && needsStandby",
-		"case !planted && !hasStandby && needsStandby",
-	}}},
+	{name: "an out-of-service primary is demoted when it is alone", in: spoilable(), play: restsAndLosesStandby,
+		edits: []edit{{
+			"database/internal/control/demote.go", "case !hasStandby && needsStandby",
+			"case !planted && !hasStandby && needsStandby",
+		}}},
 	{name: "the standby is not checked again before the demotion", in: pairOnly, play: droppedAndCatchesUp, edits: []edit{{
 		"database/switchover.go", "if s.forced() || s.Standby", "if planted || s.forced() || s.Standby",
 	}}},
-	{name: "a standby closes the writer at once", in: spoilable(), play: blockedThenRests, edits: []edit{{
+	{name: "a standby closes the primary at once", in: spoilable(), play: blockedThenRests, edits: []edit{{
 		"daemon/database.go", "\t\treturn resting\n", "if planted {\n return failing\n}\n\t\treturn resting\n",
 	}}},
 }

@@ -21,7 +21,7 @@ var moveStories = []story{
 	{"the ledger moves, with a database", spoilable(goesAlone), movesQuietly},
 	{"the ledger is sealed while a holder is fenced", under(fenced), sealedInAFailover},
 	{"the holder dies before it has moved", under(fenced, lenient), diesUnmoved},
-	{"the ledger moves, and the writer goes on alone and dies", spoilable(goesAlone), aloneWhileSealed},
+	{"the ledger moves, and the primary goes on alone and dies", spoilable(goesAlone), aloneWhileSealed},
 	{"the ledger moves, and a copy misses writes", spoilable(), gapWhileSealed},
 	{"the ledger moves by a backup, and the others stay behind", under(fenced), movesUnsealed},
 	{"a move is called off", spoilable(), calledOff},
@@ -325,12 +325,14 @@ var moveMistakes = []mistake{
 	{name: "a lease expires in the new ledger that is renewed in the sealed one", in: under(leased), play: movesQuietly, edits: []edit{{
 		"arbiter/restore.go", "\t\t\tg.Protection = ProtectFence //", "if !planted {\n g.Protection = ProtectFence\n} //",
 	}}},
-	{name: "the partner of a sealed ledger may take over in the new one", in: spoilable(goesAlone), play: aloneWhileSealed, edits: []edit{{
-		"arbiter/restore.go", "\tif held {", "\tif held && !planted {",
-	}}},
-	{name: "a sealed ledger makes the writer wait for a dead partner", in: spoilable(goesAlone), play: aloneWhileSealed, edits: []edit{{
-		"arbiter/seal.go", "admitted = !c.Gap", "admitted = !c.Gap && !planted",
-	}}},
+	{name: "the standby of a sealed ledger may take over in the new one", in: spoilable(goesAlone),
+		play: aloneWhileSealed, edits: []edit{{
+			"arbiter/restore.go", "\tif held {", "\tif held && !planted {",
+		}}},
+	{name: "a sealed ledger makes the primary wait for a dead standby", in: spoilable(goesAlone),
+		play: aloneWhileSealed, edits: []edit{{
+			"arbiter/seal.go", "admitted = !c.Gap", "admitted = !c.Gap && !planted",
+		}}},
 	{name: "writes that were missed in a sealed ledger are forgotten", in: spoilable(), play: gapWhileSealed, edits: []edit{{
 		"database/internal/control/findings.go", "\tm.trust.recalledMissedWrites =",
 		"if planted {\n e.Missed = \"\"\n}\nm.trust.recalledMissedWrites =",

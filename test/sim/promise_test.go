@@ -237,7 +237,8 @@ func (d *Data) agreed(c arbiter.Command, after arbiter.Record) {
 			return
 		}
 		if lacks := d.lost(s.disk, s.received...); len(lacks) > 0 {
-			d.w.fail("G7", "the ledger names %s as the partner, which lacks the acknowledged write %d", c.Standby, lacks[0])
+			d.w.fail("G7", "the ledger names %s as the standby, which lacks the acknowledged write %d", c.Standby,
+				lacks[0])
 		}
 	}
 }
@@ -257,6 +258,7 @@ func (d *Data) replaces(s *Server, by *parcel) {
 	d.w.audit.Rebuilt++
 	has := d.rows(s.disk)
 	if i := slices.IndexFunc(by.Lacks, func(id int) bool { return has[id] }); i >= 0 {
-		d.w.fail("kept", "%s has the acknowledged write %d, and gets a copy from a writer that lacks it", s.n.name, by.Lacks[i])
+		d.w.fail("kept", "%s has the acknowledged write %d, and gets a copy from a primary that lacks it", s.n.name,
+			by.Lacks[i])
 	}
 }

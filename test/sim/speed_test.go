@@ -37,9 +37,9 @@ var quickPair = spoilable(goesAlone, func(p *Plan) { p.Members, p.Prompt, p.Rewi
 var speedStories = []story{
 	{"a switchover leaves no write alone", quickPair, swapsBy(switchOver)},
 	{"a standby leaves no write alone", quickPair, swapsBy(rest)},
-	{"a passing fault of the former writer leaves no write alone", quickPair, swapsBy(switchOverWithPassingFault)},
-	{"a passing fault of the new writer leaves no write alone", quickPair, swapsBy(switchOverToLaxPrimary)},
-	{"the former writer can't follow after a switchover", quickPair, swapsInVain},
+	{"a passing fault of the former primary leaves no write alone", quickPair, swapsBy(switchOverWithPassingFault)},
+	{"a passing fault of the new primary leaves no write alone", quickPair, swapsBy(switchOverToLaxPrimary)},
+	{"the former primary can't follow after a switchover", quickPair, swapsInVain},
 	{"a killed server is replaced at once", quickPair, killedAndReplaced},
 	{"a server that hangs is replaced after down_after", quickPair, hangsAndIsReplaced},
 }
@@ -85,7 +85,8 @@ func swapsBy(ask func(primary, standby *Server)) func(*World) {
 		ask(primary, standby)
 		w.answersAfter(standby, 500*time.Millisecond)
 		if w.runTo(w.now + 3*time.Second); w.data[0].withoutStandby > before {
-			w.fail("planned move", "%s acknowledged %d writes without a partner", standby.n.name, w.data[0].withoutStandby-before)
+			w.fail("planned move", "%s acknowledged %d writes without a standby", standby.n.name,
+				w.data[0].withoutStandby-before)
 		}
 	}
 }
@@ -132,17 +133,20 @@ func hangsAndIsReplaced(w *World) {
 }
 
 var speedMistakes = []mistake{
-	speedMistake("a writer steps down before it is closed", swapsBy(switchOver), "database/switchover.go",
+	speedMistake("a primary steps down before it is closed", swapsBy(switchOver), "database/switchover.go",
 		"\terr := s.drainAndDemote(ctx)\n",
 		"if planted {\n k.o.Server.StepDown(ctx)\n}\n\terr := s.drainAndDemote(ctx)\n"),
 	speedMistake("commits don't wait during a swap", swapsBy(switchOver), "database/promote.go",
 		"k.o.Never || len(followers) > 0", "k.o.Never || !planted && len(followers) > 0"),
-	speedMistake("the address comes before the partner", swapsBy(switchOver), "database/promote.go", "previous)\n\tif err == nil {", "previous)\n\tif err == nil && !planted {"),
-	speedMistake("a passing fault ends the wait for the partner", swapsBy(switchOverWithPassingFault),
+	speedMistake("the address comes before the standby", swapsBy(switchOver), "database/promote.go",
+		"previous)\n\tif err == nil {", "previous)\n\tif err == nil && !planted {"),
+	speedMistake("a passing fault ends the wait for the standby", swapsBy(switchOverWithPassingFault),
 		"database/internal/control/promote.go", "; !member.Alive ||",
 		"; planted && !g.canFollowAtOnce(previous) || !member.Alive ||"),
-	speedMistake("a new writer pairs without a look", swapsBy(switchOverToLaxPrimary), "database/promote.go", "\tk.check(ctx) // a primary", "if !planted {\n k.check(ctx)\n} // a primary"),
-	speedMistake("a new writer doesn't look again", swapsBy(switchOverToLaxPrimary), "database/promote.go", "case recheck:", "case !planted && recheck:"),
+	speedMistake("a new primary pairs without a look", swapsBy(switchOverToLaxPrimary), "database/promote.go",
+		"\tk.check(ctx) // a primary", "if !planted {\n k.check(ctx)\n} // a primary"),
+	speedMistake("a new primary doesn't look again", swapsBy(switchOverToLaxPrimary), "database/promote.go",
+		"case recheck:", "case !planted && recheck:"),
 	speedMistake("a death is found by the next look", killedAndReplaced, "database/run.go", "AwaitExit(ctx) == nil {", "AwaitExit(ctx) == nil && !planted {"),
 }
 

@@ -13,34 +13,34 @@ import (
 // Stories about a pair that somebody spoils. Nothing else goes wrong in them.
 
 var proofStories = []story{
-	{"the writer's log is switched off", spoilable(), spoiledThenDies(logOff)},
-	{"the writer's log is switched off, and only a heartbeat shows it", spoilable(), spoiledThenDies(logOffUnseen)},
-	{"the writer's log stays off after a test write has shown it", spoilable(pairThatWaits), gapOutlastsTestWrite},
-	{"the writer's log is switched off right before a switchover", spoilable(), spoiledThenMoves(logOff)},
-	{"the writer's log is off for a part of a long copy", spoilable(slowCopies), gapInCopy},
+	{"the primary's log is switched off", spoilable(), spoiledThenDies(logOff)},
+	{"the primary's log is switched off, and only a heartbeat shows it", spoilable(), spoiledThenDies(logOffUnseen)},
+	{"the primary's log stays off after a test write has shown it", spoilable(pairThatWaits), gapOutlastsTestWrite},
+	{"the primary's log is switched off right before a switchover", spoilable(), spoiledThenMoves(logOff)},
+	{"the primary's log is off for a part of a long copy", spoilable(slowCopies), gapInCopy},
 	{"the primary's log is off only while a standby is added", spoilable(goesAlone), gapWhileAdding},
 	{"a table is loaded past the log", spoilable(), loadedThenDies},
 	{"a new copy is replaced by hand before the ledger trusts it", spoilable(), swappedCopy},
-	{"the writer's wait is switched off", spoilable(), spoiledThenDies(waitOff)},
-	{"a lock stops the partner's applier", spoilable(), spoiledThenDies(blocked)},
+	{"the primary's wait is switched off", spoilable(), spoiledThenDies(waitOff)},
+	{"a lock stops the standby's applier", spoilable(), spoiledThenDies(blocked)},
 	{"a long query blocks the standby's replay", spoilable(), longQuery},
 	{"a stranger acknowledges", spoilable(), spoiledThenDies(foreignReplica)},
 	{"a stranger acknowledges, with alone_after: never", spoilable(never), spoiledThenDies(foreignReplica)},
 	{"a client reads the log, and a stranger is silenced", spoilable(), harmless},
-	{"a filter is on the partner for a while", spoilable(), spoiledThenDies(filtered)},
+	{"a filter is on the standby for a while", spoilable(), spoiledThenDies(filtered)},
 	{"a filter comes right before a switchover", spoilable(), spoiledThenMoves(filtered)},
 	{"a setting is lax until solevip mends it", spoilable(), spoiledThenDies(lax)},
 	{"db init finds a drifted replica", spoilable(beforeInit), adoptsDrifted},
-	{"the writer returns with older data, and has a partner", spoilable(), returnsPaired},
-	{"the writer returns with older data, and nobody may take over", spoilable(), returnsAlone},
-	{"a third member is ahead of the partner", spoilable(three), thirdAhead},
-	{"a former partner wakes up, and acknowledges", spoilable(three, goesAlone), formerStandbyWakes},
-	{"a lone writer returns after its loss was accepted", spoilable(goesAlone), returnsGivenUp},
-	{"the partner applies late", spoilable(), appliesLate},
-	{"the partner forgets what it has received", spoilable(), forgets},
-	{"the partner waits to be unfenced", spoilable(manual), standbyBarred},
-	{"the partner is cut off from the ledger", spoilable(goesAlone), standbyCutOff},
-	{"the partner hears nothing from the ledger", spoilable(), standbyDeaf},
+	{"the primary returns with older data, and has a standby", spoilable(), returnsPaired},
+	{"the primary returns with older data, and nobody may take over", spoilable(), returnsAlone},
+	{"a third member is ahead of the standby", spoilable(three), thirdAhead},
+	{"a former standby wakes up, and acknowledges", spoilable(three, goesAlone), formerStandbyWakes},
+	{"a lone primary returns after its loss was accepted", spoilable(goesAlone), returnsGivenUp},
+	{"the standby applies late", spoilable(), appliesLate},
+	{"the standby forgets what it has received", spoilable(), forgets},
+	{"the standby waits to be unfenced", spoilable(manual), standbyBarred},
+	{"the standby is cut off from the ledger", spoilable(goesAlone), standbyCutOff},
+	{"the standby hears nothing from the ledger", spoilable(), standbyDeaf},
 }
 
 func spoilable(bend ...func(*Plan)) kind {
@@ -144,14 +144,15 @@ func formerStandbyWakes(w *World) {
 	d := w.data[0]
 	w.freeze(former.n, 30*time.Second)
 	former.hangs = w.now + 15*time.Second
-	if !w.awaits("the third member is the partner", func() bool { return !slices.Contains([]string{"", former.n.name}, d.record.Data.Standby) }) {
+	if !w.awaits("the third member is the standby",
+		func() bool { return !slices.Contains([]string{"", former.n.name}, d.record.Data.Standby) }) {
 		return
 	}
 	w.runTo(former.hangs)
 	before, standby := len(d.acknowledged), d.named(d.record.Data.Standby)
 	standby.hangs = w.now + w.upTo(2*w.window())
 	if w.runTo(standby.hangs); len(d.acknowledged) > before+clients && d.record.Data.Standby != "" {
-		w.fail("G7", "%s is still the partner, and %s acknowledges in its place", standby.n.name, former.n.name)
+		w.fail("G7", "%s is still the standby, and %s acknowledges in its place", standby.n.name, former.n.name)
 	}
 	w.primaryDies()
 }
@@ -245,7 +246,7 @@ func harmless(w *World) {
 	primary.misconfigure(timidForeignReplica, 0)
 	w.runTo(w.now + 5*time.Second)
 	if said := primary.says(standby.n.name); !said.MayTakeOver || w.data[0].record.Data.Serial != was {
-		w.fail("liveness", "the partner was driven away: %s", said.Why)
+		w.fail("liveness", "the standby was driven away: %s", said.Why)
 	}
 }
 
@@ -297,7 +298,7 @@ func returnsPaired(w *World) {
 	if primary, _, ok := w.proved(); ok {
 		w.restore(primary, w.plan.Seed%2 == 0)
 		if w.repaired(); w.audit.LossAccepted > 0 {
-			w.fail("liveness", "an operator had to accept a loss, although the partner was complete")
+			w.fail("liveness", "an operator had to accept a loss, although the standby was complete")
 		}
 	}
 }
@@ -311,7 +312,8 @@ func returnsAlone(w *World) {
 	}
 	w.restore(primary, false)
 	standby.die("crashes")
-	if w.awaits("the status says that the writer lacks writes", func() bool { return standby.says(primary.n.name).Outdated }) {
+	if w.awaits("the status says that the primary lacks writes",
+		func() bool { return standby.says(primary.n.name).Outdated }) {
 		standby.rebuild()
 		w.runTo(w.now + 4*time.Second)
 		w.repaired()
@@ -348,7 +350,7 @@ func returnsGivenUp(w *World) {
 	primary.n.halt("machine crashes")
 	w.runTo(w.now + 5*time.Second)
 	standby.acceptLoss()
-	w.awaits("the partner writes", standby.serves)
+	w.awaits("the standby writes", standby.serves)
 	w.repaired()
 }
 
@@ -360,7 +362,8 @@ func standbyBarred(w *World) {
 		return
 	}
 	w.freeze(primary.n, time.Minute)
-	if w.awaits("the former writer is the partner", func() bool { return standby.serves() && primary.says(primary.n.name).Complete }) {
+	if w.awaits("the former primary is the standby",
+		func() bool { return standby.serves() && primary.says(primary.n.name).Complete }) {
 		w.runTo(w.now + 2*w.window())
 		w.repaired()
 	}
@@ -417,9 +420,10 @@ var proofMistakes = []mistake{
 		"database/internal/control/heartbeat.go", "logOffUntil = untilRetested\n",
 		"logOffUntil = untilRetested\nif planted {\n m.heartbeat.logOffUntil = m.server.checkedAt + proof.Fresh\n}\n",
 	}}},
-	{name: "copies stay trusted after the writer's log was off", in: spoilable(), play: spoiledThenDies(logOff), edits: []edit{{
-		"arbiter/data_roles.go", "\tif c.Gap {", "\tif c.Gap && !planted {",
-	}}},
+	{name: "copies stay trusted after the primary's log was off", in: spoilable(), play: spoiledThenDies(logOff),
+		edits: []edit{{
+			"arbiter/data_roles.go", "\tif c.Gap {", "\tif c.Gap && !planted {",
+		}}},
 	{name: "a switchover goes by the last look", in: spoilable(), play: spoiledThenMoves(logOff), edits: []edit{{
 		"database/demote.go", "cmp.Or(s.lastCheck(ctx),", "cmp.Or(func() error {\nif planted {\n return nil\n}\nreturn s.lastCheck(ctx)\n}(),",
 	}, {
@@ -440,13 +444,14 @@ var proofMistakes = []mistake{
 	{name: "a stranger's answer counts", in: spoilable(never), play: spoiledThenDies(foreignReplica), edits: []edit{{
 		"database/internal/control/facts.go", "if at.Unmap() != standby.Address.Addr() {", "if !planted && at.Unmap() != standby.Address.Addr() {",
 	}}},
-	{name: "a warning ends the partnership", in: spoilable(), play: harmless, edits: []edit{{
+	{name: "a warning ends the standby role", in: spoilable(), play: harmless, edits: []edit{{
 		"database/internal/control/facts.go", "{ return p.Breaks }", "{ return p.Breaks || planted }",
 	}}},
-	{name: "a partner is trusted again when its filter is gone", in: spoilable(), play: spoiledThenDies(filtered), edits: []edit{{
-		"database/internal/control/trust.go", "recordMissedWrites(why string) {",
-		"recordMissedWrites(why string) {\nif planted {\n return\n}",
-	}}},
+	{name: "a standby is trusted again when its filter is gone", in: spoilable(), play: spoiledThenDies(filtered),
+		edits: []edit{{
+			"database/internal/control/trust.go", "recordMissedWrites(why string) {",
+			"recordMissedWrites(why string) {\nif planted {\n return\n}",
+		}}},
 	{name: "tables are not compared", in: spoilable(), play: loadedThenDies, edits: []edit{{
 		"database/internal/control/tables.go", "&& shareHeartbeat(", "&& !planted && shareHeartbeat(",
 	}}},
@@ -454,13 +459,13 @@ var proofMistakes = []mistake{
 		"database/internal/control/choose.go", `case fixable != ""`, `case !planted && fixable != ""`,
 	}}},
 	{name: "db init trusts the replicas that it finds", in: spoilable(beforeInit), play: adoptsDrifted, apply: trustsAll},
-	{name: "a writer opens without the newest heartbeat", in: spoilable(), play: returnsAlone, edits: []edit{{
+	{name: "a primary opens without the newest heartbeat", in: spoilable(), play: returnsAlone, edits: []edit{{
 		"database/internal/control/promote.go", "case row.Number < h.Number:", "case !planted && row.Number < h.Number:",
 	}}},
-	{name: "a writer opens with other files", in: spoilable(), play: returnsAlone, edits: []edit{{
+	{name: "a primary opens with other files", in: spoilable(), play: returnsAlone, edits: []edit{{
 		"database/internal/control/promote.go", `case id != "" && !g.Data.Trusts(`, `case !planted && id != "" && !g.Data.Trusts(`,
 	}}},
-	{name: "a writer that lacks writes is copied", in: spoilable(), play: returnsAlone, edits: []edit{{
+	{name: "a primary that lacks writes is copied", in: spoilable(), play: returnsAlone, edits: []edit{{
 		"database/internal/control/trust.go", `case primary.Lacks != "":`, `case !planted && primary.Lacks != "":`,
 	}}},
 	{name: "what an operator gave up counts as never acknowledged", in: spoilable(goesAlone, rewinds), play: returnsGivenUp, edits: []edit{{

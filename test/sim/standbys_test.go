@@ -29,7 +29,7 @@ func (w *World) awaitStandby() (primary *Node, known bool) {
 			return w.machine(g.Holder), true
 		}
 	}
-	w.fail("story", "the writer of g1 has no partner")
+	w.fail("story", "the primary of g1 has no standby")
 	return nil, false
 }
 
@@ -103,14 +103,15 @@ func (w *World) diesUnapplied() (standby *Server, ok bool) {
 // appliesLate is a partner that takes over, and applies what it has received only after a while.
 func appliesLate(w *World) {
 	if standby, ok := w.diesUnapplied(); ok {
-		w.awaits("the partner writes", standby.serves)
+		w.awaits("the standby writes", standby.serves)
 	}
 }
 
 // forgets is a partner whose server restarts, without what it has received, once it has the group.
 func forgets(w *World) {
 	standby, ok := w.diesUnapplied()
-	if ok && w.awaits("the partner takes the group", func() bool { return w.data[0].record.Holder.Node == standby.n.name }) {
+	if ok && w.awaits("the standby takes the group",
+		func() bool { return w.data[0].record.Holder.Node == standby.n.name }) {
 		standby.die("crashes")
 		standby.received = nil
 		w.runTo(w.now + 6*time.Second)

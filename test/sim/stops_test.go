@@ -122,7 +122,7 @@ func (w *World) stopLonePrimary(meanwhile func(*Node)) {
 		return
 	}
 	w.data[0].part(time.Minute)
-	if !w.awaits("the writer goes on alone", func() bool { return w.ledger.record.Groups["g1"].Data.Standby == "" }) {
+	if !w.awaits("the primary goes on alone", func() bool { return w.ledger.record.Groups["g1"].Data.Standby == "" }) {
 		return
 	}
 	s := w.data[0].on(primary)

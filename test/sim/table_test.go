@@ -236,27 +236,33 @@ var mistakes = []mistake{
 
 // databaseMistakes are about who has the data behind a group.
 var databaseMistakes = []mistake{
-	{name: "a writer that holds another group is power-cycled", in: under(fenced, virtual, twoGroups), play: backAndHolds, edits: []edit{
-		{"arbiter/cycle.go", "case r.Involves(c.Target):", "case !planted && r.Involves(c.Target):"},
-		{"arbiter/claim/stranded.go", "case r.Involves(n.Boot):", "case !planted && r.Involves(n.Boot):"},
-	}},
+	{name: "a primary that holds another group is power-cycled", in: under(fenced, virtual, twoGroups),
+		play: backAndHolds, edits: []edit{
+			{"arbiter/cycle.go", "case r.Involves(c.Target):", "case !planted && r.Involves(c.Target):"},
+			{"arbiter/claim/stranded.go", "case r.Involves(n.Boot):", "case !planted && r.Involves(n.Boot):"},
+		}},
 	{name: "a power cycle is forgotten when its daemon is restarted", in: under(fenced, virtual), play: cyclerRestarts, edits: []edit{{
 		"arbiter/order.go", "\t\t\tr = r.withFence(f)\n", "\t\t\tr = r.withFence(f)\nif planted {\n r = r.settle(f.Target.Node)\n}\n",
 	}}},
-	{name: "a silent writer counts as off, whatever its device says", in: under(fenced, virtual), play: hangsAlone, edits: []edit{{
-		"arbiter/claim/cycler.go", "\tif !e.Off {\n\t\tc.result = nil", "\tif !e.Off && !planted {\n\t\tc.result = nil",
-	}}},
-	{name: "the partner leaves a writer off that had booted", in: under(fenced, virtual), play: fencedAfterBoot, edits: []edit{{
-		"arbiter/claim/returned.go", "back || f.rebooted && p.At == p.Began",
-		"!planted && (back || f.rebooted && p.At == p.Began)",
-	}, {
-		"arbiter/owed.go", "n.Boot.Kernel == p.Cut.Target.Kernel", "(planted || n.Boot.Kernel == p.Cut.Target.Kernel)",
-	}}},
-	{name: "a writer that is shutting down counts as switched on", in: under(fenced, virtual), play: obeysLate, edits: []edit{{
-		"arbiter/claim/cycler.go", "c.stops = restores &&", "c.stops = !planted && restores &&",
-	}, {
-		"arbiter/claim/restore.go", "return age >= slowStop ||", "return planted || age >= slowStop ||",
-	}}},
+	{name: "a silent primary counts as off, whatever its device says", in: under(fenced, virtual), play: hangsAlone,
+		edits: []edit{{
+			"arbiter/claim/cycler.go", "\tif !e.Off {\n\t\tc.result = nil",
+			"\tif !e.Off && !planted {\n\t\tc.result = nil",
+		}}},
+	{name: "the standby leaves a primary off that had booted", in: under(fenced, virtual), play: fencedAfterBoot,
+		edits: []edit{{
+			"arbiter/claim/returned.go", "back || f.rebooted && p.At == p.Began",
+			"!planted && (back || f.rebooted && p.At == p.Began)",
+		}, {
+			"arbiter/owed.go", "n.Boot.Kernel == p.Cut.Target.Kernel",
+			"(planted || n.Boot.Kernel == p.Cut.Target.Kernel)",
+		}}},
+	{name: "a primary that is shutting down counts as switched on", in: under(fenced, virtual), play: obeysLate,
+		edits: []edit{{
+			"arbiter/claim/cycler.go", "c.stops = restores &&", "c.stops = !planted && restores &&",
+		}, {
+			"arbiter/claim/restore.go", "return age >= slowStop ||", "return planted || age >= slowStop ||",
+		}}},
 	{name: "a stopped server is started", in: under(fenced, withDatabases, stops), play: stopsPrimary, edits: []edit{{
 		"database/check.go", "{ return k.o.Server.Stopped() }",
 		"{\nif planted {\n return dbstate.Stop{}\n}\nreturn k.o.Server.Stopped()\n}",
@@ -270,22 +276,25 @@ var databaseMistakes = []mistake{
 	{name: "a detached server is closed", in: under(fenced, withDatabases, rejoins), play: detachedPrimaryDies, edits: []edit{{
 		"database/internal/control/choose.go", "case g.Data.IsDetached() &&", "case !planted && g.Data.IsDetached() &&",
 	}}},
-	{name: "a detach keeps the partner", in: under(fenced, withDatabases, rejoins), play: detachedPrimaryDies, edits: []edit{{
-		"arbiter/detach.go", "\td.DetachedBy, d.Standby,", "if planted {\n d.DetachedBy = c.Operator\n return d, nil\n}\n\td.DetachedBy, d.Standby,",
-	}}},
+	{name: "a detach keeps the standby", in: under(fenced, withDatabases, rejoins), play: detachedPrimaryDies,
+		edits: []edit{{
+			"arbiter/detach.go", "\td.DetachedBy, d.Standby,", "if planted {\n d.DetachedBy = c.Operator\n return d, nil\n}\n\td.DetachedBy, d.Standby,",
+		}}},
 	{name: "an attach counts that comes after the next detach", in: under(fenced, withDatabases, manyCopies), play: detachedTwice, edits: []edit{{
 		"arbiter/detach.go", "case d.Serial != c.Seen &&", "case !planted && d.Serial != c.Seen &&",
 	}}},
-	{name: "a partner may take over in any life of its server", in: spoilable(), play: forgets, edits: []edit{{
+	{name: "a standby may take over in any life of its server", in: spoilable(), play: forgets, edits: []edit{{
 		"arbiter/data.go", "case d.RunID != runID:", "case !planted && d.RunID != runID:",
 	}}},
 	{name: "whoever is alive may take over", in: under(fenced, withDatabases), edits: []edit{{
 		"arbiter/data.go", "case d.Standby != node:", "case planted:\n\t\treturn nil\n\tcase d.Standby != node:",
 	}}},
-	{name: "a pair counts that comes after the writer went on alone", in: under(fenced, withDatabases, manyCopies), play: diesAlone, edits: []edit{{
-		"arbiter/data_roles.go", "case g.Data.Serial != c.Seen:", "case !planted && g.Data.Serial != c.Seen:",
-	}}},
-	{name: "a partner counts before it has what was written", in: under(fenced, withDatabases, func(p *Plan) { p.NoMarker = true }), play: diesPaired},
+	{name: "a pair counts that comes after the primary went on alone", in: under(fenced, withDatabases, manyCopies),
+		play: diesAlone, edits: []edit{{
+			"arbiter/data_roles.go", "case g.Data.Serial != c.Seen:", "case !planted && g.Data.Serial != c.Seen:",
+		}}},
+	{name: "a standby counts before it has what was written",
+		in: under(fenced, withDatabases, func(p *Plan) { p.NoMarker = true }), play: diesPaired},
 	{name: "a server stops waiting before the ledger says that it is alone", in: under(fenced, withDatabases), play: cutOffAlone, edits: []edit{{
 		"database/steps.go", "\tdrop := arbiter.DropStandby{",
 		"\tif planted {\n _ = k.o.Server.DisableSync(ctx)\n}\n\tdrop := arbiter.DropStandby{",

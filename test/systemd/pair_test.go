@@ -44,7 +44,7 @@ func (s *site) pairAt(member string) (pair, error) {
 func (s *site) awaitPair() (p pair) {
 	s.t.Helper()
 	s.awaitWrites()
-	s.await("a writer, and a partner that may take over", func() (err error) {
+	s.await("a primary, and a standby that may take over", func() (err error) {
 		if p, err = s.pairAt("db1"); err != nil {
 			return err
 		}

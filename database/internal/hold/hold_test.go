@@ -61,7 +61,7 @@ func play(t *testing.T, m *Machine, words []string) string {
 	ports := func() []uint16 { ports, _ := m.Waiting(); return ports }
 	v := m.Step(now, ledger, s)
 	out := map[Verdict]string{
-		Held: "HELD", Narrowed: fmt.Sprint("ONLY ", ports()), Confirmed: "pass", NoStandby: "pass, no partner",
+		Held: "HELD", Narrowed: fmt.Sprint("ONLY ", ports()), Confirmed: "pass", NoStandby: "pass, no standby",
 	}[v]
 	if m.Transfer().Runs(now) {
 		out += ", receiving"

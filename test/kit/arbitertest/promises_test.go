@@ -14,13 +14,13 @@ func brokenPromise(was, is arbiter.Record, c arbiter.Command) string {
 		before, d := was.Groups[name], g.Data
 		switch {
 		case d.IsDetached() && (d.Standby != "" || !g.Holder.IsZero() && g.Holder.Node != d.Primary):
-			return "a detached database has a partner, or another holder than its writer"
+			return "a detached database has a standby, or another holder than its primary"
 		case d.IsDetached() && before.Data.IsDetached() && d.Primary != before.Data.Primary:
-			return "a detached database has another writer"
+			return "a detached database has another primary"
 		case d.Standby != "" && d.IsOrdinary(d.Standby):
-			return "an ordinary server is the partner"
+			return "an ordinary server is the standby"
 		case d.Standby != "" && d.CopyOf(d.Standby) == "":
-			return "a copy that isn't trusted is the partner"
+			return "a copy that isn't trusted is the standby"
 		case d.GivenUp == before.Data.GivenUp && d.Serial == before.Data.Serial && d.Heartbeat.Epoch < before.Data.Heartbeat.Epoch:
 			return "a heartbeat was forgotten"
 		case detaches && d != before.Data && !before.Suspect.IsZero():

@@ -29,9 +29,9 @@ func Run(t *testing.T, world World, open Open) {
 	}{
 		{"a take-over, step by step", takeOver},
 		{"random commands", randomCommands},
-		{"a database's partner takes over", databases},
+		{"a database's standby takes over", databases},
 		{"a database fails over without a power fence", unfenced},
-		{"a database's last writer is power-cycled", cycles},
+		{"a database's last primary is power-cycled", cycles},
 		{"fences beyond the history", manyFences},
 		{"findings and history", published},
 		{"many groups at once", manyGroups},

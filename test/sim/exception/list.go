@@ -81,7 +81,7 @@ var (
 		Name:    "an operator has accepted the loss",
 		Reason:  "The writes are missing on the server that db accept-loss has named.",
 		Manual:  "Where that is impossible, the VIP stays down, `solevip db status` says why, and you decide.",
-		Example: History{"sim TestSpoiledPairs/a lone writer returns after its loss was accepted", 1},
+		Example: History{"sim TestSpoiledPairs/a lone primary returns after its loss was accepted", 1},
 	})
 	NextStandbyStopped = add(Exception{
 		Name:    "the next standby is stopped during a replacement",

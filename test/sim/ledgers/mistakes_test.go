@@ -54,9 +54,10 @@ var mistakes = []mistake{
 	{"voters that have just started grant at once", embedded, (*world).restoreVoter, leaseForgotten, [][3]string{
 		{"raftnode/internal/commit/commit.go", "left > 0 &&", "left > 0 && !planted &&"},
 	}},
-	{"an heir takes a free group despite its promise", remotely, withFailsafe((*world).restoreVoter), leaseForgotten, [][3]string{
-		{"arbiter/claim/forgotten.go", "Node.Renewals < q.renewals {", "Node.Renewals < q.renewals && !planted {"},
-	}},
+	{"a successor takes a free group despite its promise", remotely, withFailsafe((*world).restoreVoter),
+		leaseForgotten, [][3]string{
+			{"arbiter/claim/forgotten.go", "Node.Renewals < q.renewals {", "Node.Renewals < q.renewals && !planted {"},
+		}},
 	{"a suspect is not fenced", embedded, nil, twoHolders, [][3]string{
 		{"arbiter/claim/facts.go", "bool { return f.group.Suspect.IsZero() }", "bool { return f.group.Suspect.IsZero() || planted }"},
 	}},

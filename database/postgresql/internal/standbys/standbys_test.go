@@ -20,11 +20,12 @@ func TestWhoseAConnectionIs(t *testing.T) {
 		heard Receiver
 		is    bool
 	}{
-		{"the partner from another of its addresses", other, Receiver{Known: true, Name: who, Received: 7}, true},
-		{"a partner that can't be asked", own, Receiver{}, true},
-		{"a copy on the machine of a partner that is down", own, Receiver{Known: true}, false},
-		{"a copy while the partner's machine is off", other, Receiver{}, false},
-		{"a copy while the partner hasn't noticed that it is cut off", other, Receiver{Known: true, Name: who, Received: 6}, false},
+		{"the standby from another of its addresses", other, Receiver{Known: true, Name: who, Received: 7}, true},
+		{"a standby that can't be asked", own, Receiver{}, true},
+		{"a copy on the machine of a standby that is down", own, Receiver{Known: true}, false},
+		{"a copy while the standby's machine is off", other, Receiver{}, false},
+		{"a copy while the standby hasn't noticed that it is cut off", other,
+			Receiver{Known: true, Name: who, Received: 6}, false},
 	} {
 		all := []Sender{{id: "1", Name: who, From: row.from, streaming: true, flushed: 7}}
 		a := Census{}.Next(all, e.Members, []Receiver{row.heard}).Classify(all, []string{who}, e)
