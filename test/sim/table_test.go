@@ -319,7 +319,8 @@ var databaseMistakes = []mistake{
 		"database/promote.go", "\tif k.view().Adopts() {\n", "\tif planted {\n return k.check(ctx), nil\n}\n\tif k.view().Adopts() {\n",
 	}}},
 	{name: "a database opens before the ledger says so", in: spoilable(), play: firstPromotionRefused, edits: []edit{{
-		"database/promote.go", "if err := k.o.Agree(ctx, open); err != nil {", "if err := k.o.Agree(ctx, open); err != nil && !planted {",
+		"database/promote.go", "if err := k.o.Agree(ctx, command); err != nil {",
+		"if err := k.o.Agree(ctx, command); err != nil && !planted {",
 	}}},
 }
 
