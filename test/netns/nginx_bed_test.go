@@ -203,7 +203,8 @@ func (f *webFarm) get(vip netip.Addr) string {
 		return "-"
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(5 * time.Second))
+	// A request that a move interrupts may get no answer. Waiting longer would hide when the VIP moved.
+	_ = conn.SetDeadline(time.Now().Add(time.Second))
 	fmt.Fprint(conn, "GET / HTTP/1.0\r\n\r\n")
 	answer, _ := io.ReadAll(conn)
 	_, body, _ := strings.Cut(string(answer), "\r\n\r\n")
