@@ -212,7 +212,8 @@ var mistakes = []mistake{
 	}}},
 	{name: "a watchdog's cover counts from the answer", in: under(fenced, withWatchdogs), edits: []edit{{
 		"daemon/step.go", "s.watchdog.Step(now, renewal)",
-		"if r, is := renewal.(claim.Renewed); is && planted {\n r.Sent = now\n renewal = r\n}\ns.watchdog.Step(now, renewal)",
+		"if r, is := renewal.(claim.Renewed); is && planted {\n r.Sent = now\n renewal = r\n}\n" +
+			"s.watchdog.Step(now, renewal)",
 	}}},
 	{name: "a soft watchdog is evidence", in: under(fenced, withWatchdogs), edits: []edit{{
 		"daemon/internal/feeder/feeder.go", "return claim.Opened{Device: device, Err: err}", "device.Hard = device.Hard || planted\nreturn claim.Opened{Device: device, Err: err}",
