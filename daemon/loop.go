@@ -219,7 +219,11 @@ func (l *eventLoop) deliver(now time.Duration) {
 		l.groups.updateSession(cl, l.session)
 	}
 	seen := claim.Event(claim.Seen{Record: cl.Record})
+	down := l.session.Down()
 	l.stepper.stepSession(now, seen)
+	if l.session.Down() != down { // it counts a group as down from its take, but that may be up already
+		l.groups.changed = true
+	}
 	for _, g := range concerned {
 		if l.outOfService != fitness.OutOfService(cl.Record, l.o.Node) || g.o.Reads != "" {
 			l.stepper.assess(now, g)

@@ -277,6 +277,9 @@ func (s *Session) TellDown(groups string) bool {
 	return changed
 }
 
+// Down returns the groups that the next renewal reports as held here and not up.
+func (s *Session) Down() string { return s.down }
+
 // SetIneligible sets the groups that this node can't take, in the format of [arbiter.Ineligible],
 // for the next renewals. It reports whether they have changed.
 func (s *Session) SetIneligible(groups string) bool {
