@@ -2,8 +2,8 @@
 # After an installation and after an upgrade, of the .deb and of the .rpm. A daemon that runs goes over to the new program with the
 # addresses up; where it refuses, the old one goes on.
 set -e
-# dpkg also calls this after a removal was refused. Then nothing has changed, and the daemon is left alone.
-case ${1:-} in abort-remove | abort-deconfigure) exit 0 ;; esac
+# dpkg also calls this after a removal or an upgrade was refused. Then nothing has changed, and the daemon is left alone.
+case ${1:-} in abort-upgrade | abort-remove | abort-deconfigure) exit 0 ;; esac
 # The accounts stay after a purge, as system accounts do. The program works without them, and the
 # arbiter's unit has systemd, so the package depends on neither of these tools.
 if command -v systemd-sysusers >/dev/null; then

@@ -95,9 +95,16 @@ func (s *site) stopAndUpgrade(from release) {
 	s.awaitLedgerVersion(from.Ledger)
 	before := s.awaitPair()
 	s.run(nspawn.Client, "cp solevip_*.deb /mnt/new.deb")
-	s.playbookLeaves(nodes, func() {
-		s.must(s.onAll(nodes, "{ "+install+" 2>&1 || true; } | grep 'not installed, because the running daemon'"))
-	})
+	old := s.statusAt(before.primary).Version
+	s.must(s.onAll(nodes, "{ "+install+" 2>&1 || true; } | grep 'not installed, because the running daemon'"))
+	// dpkg then calls the old package's script, which reloads its daemon. That must move nothing.
+	s.expectPair(before)
+	for _, node := range nodes {
+		installed, runs := s.run(node, "solevip version"), s.statusAt(node).Version
+		if runs != old || !strings.Contains(installed, old) {
+			s.t.Errorf("after the refusal %s has %q and runs %s, want %s", node, installed, runs, old)
+		}
+	}
 	for _, node := range []string{before.standby, before.primary, "arb"} {
 		s.run(node, "systemctl stop solevip")
 	}
