@@ -37,9 +37,15 @@ type deposal struct {
 	consents bool // the file of its node allowed that, at its last take or change of protection
 }
 
+// beforeUnfenced is the last version of the ledger in which a database needs a power fence.
+const beforeUnfenced = 4
+
 // agreedUnfenced judges a command that changed the ledger.
 func (d *Data) agreedUnfenced(from *Process, c arbiter.Command, before, after arbiter.Record) {
 	a, was, is := d.w.audit, before.Groups[d.group], after.Groups[d.group]
+	if after.Version <= beforeUnfenced && (is.Protection == leased || is.Accept.Takes(arbiter.StandbyDetached)) {
+		d.w.fail("upgrade", "after %q, version %d of the ledger has %+v", c, after.Version, is)
+	}
 	switch c := c.(type) {
 	case arbiter.Take:
 		if c.Group == d.group {
