@@ -8,12 +8,13 @@ import (
 	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/logincheck"
+	"github.com/solevip/solevip/database/verify"
 )
 
 // Driver controls the database server on this node. Every method may be repeated, and returns soon
 // after ctx ends, unless stopping half-way would do harm, as in a rewind or a shutdown.
 //
-// Every driver has a type for each of the six parts, and embeds them. A method that a kind of server
+// Every driver has a type for each of the seven parts, and embeds them. A method that a kind of server
 // doesn't need does nothing. Where the caller must then act differently, [Abilities] says so.
 // A step is a method that changes the server's role or data. The daemon runs one step at a time.
 // But commands such as db init and db leave run beside it, each with a driver of its own.
@@ -22,6 +23,7 @@ import (
 // Such quotes belong in [dbstate.Problem.Private] and [Errant.Rows].
 type Driver interface {
 	Probe
+	Verifier
 	Process
 	RoleChanger
 	Replication
@@ -47,6 +49,9 @@ type Abilities struct {
 	// MarksGaps says that the log can leave writes out. A backup from before such a gap would follow
 	// the log without an error, so [Seeder.MarkGap] records the last gap in the data.
 	MarksGaps bool
+	// MayDiffer says that a replica can have other data than the primary at the same position in the
+	// log. The keeper then reads [Verifier.Signals], and compares the two by itself.
+	MayDiffer bool
 }
 
 // Lifecycle has the parts with which a seeder or an installer restarts its own server.
@@ -92,6 +97,16 @@ type Probe interface {
 	// up on a lock. It is called every few seconds in any role, and never beside itself, so it repeats
 	// costly parts only after a start or a change. Check sets [dbstate.State.Started] for it.
 	Rehearse(ctx context.Context) ([]dbstate.Finding, error)
+}
+
+// Verifier serves the comparison of the members' data. Like a [Probe], it only reads, at any time.
+type Verifier interface {
+	// Signals reports the events since its last successful call, never from a cache. Its first call
+	// reports those since the reading that returned token, and none if token is "". It is called every
+	// second in any role, and twice within a switchover's pause, but never beside itself.
+	Signals(ctx context.Context, token string) (dbstate.Signals, error)
+	// Source returns the reader with which this server's data are compared with another member's.
+	Source() verify.Source
 }
 
 // Process starts and kills the server.

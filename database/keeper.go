@@ -14,6 +14,7 @@ import (
 	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/control"
 	"github.com/solevip/solevip/database/internal/runner"
+	"github.com/solevip/solevip/database/verify"
 )
 
 // Options configure a keeper.
@@ -45,6 +46,10 @@ type Options struct {
 	// RebuildOnMissingLog also rebuilds a replica automatically when the primary no longer has the log
 	// that it needs.
 	RebuildOnMissingLog bool
+	// Remote returns a reader of another member's data. It is nil if the members have no channel.
+	Remote func(node string) verify.Source
+	// BackgroundVerify also compares a replica with the primary when nothing is in doubt.
+	BackgroundVerify bool
 	// Clock reads the node's clock.
 	Clock func() time.Duration
 	// Changed is called when [Keeper.Report] has news. It must not block.

@@ -125,6 +125,10 @@ type Facts struct {
 
 	Rehearsal Rehearsal `json:"rehearsal,omitzero"`
 
+	// Doubts are those about its own data. Both are zero in release 0.5.0.
+	Doubts       dbstate.Doubts       `json:"doubts,omitzero"`
+	Verification dbstate.Verification `json:"verification,omitzero"`
+
 	// Replication is nil in the report of an older release.
 	Replication *Replication `json:"replication,omitempty"`
 }
@@ -152,6 +156,7 @@ func Parse(text string) (Facts, bool) {
 func (f Facts) Gist() string {
 	f.Applied, f.Received, f.Position, f.Replication = min(f.Applied, 1), 0, "", nil
 	f.Tables, f.Slots = dbstate.Tables{}, f.Slots.withoutPositions()
+	f.Verification = dbstate.Verification{ClearedWith: f.Verification.ClearedWith, Cleared: f.Verification.Cleared}
 	if f.CheckAge = min(f.CheckAge, 1); f.CheckAge == 0 {
 		f.Check = 0
 	}

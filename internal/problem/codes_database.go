@@ -30,6 +30,8 @@ const (
 	CommitsDontWait     Code = "database-commits-dont-wait"
 	ForeignReplica      Code = "database-stranger"
 	WritesLeftOut       Code = "database-writes-left-out"
+	DataDiffer          Code = "database-data-differ"
+	BeingVerified       Code = "database-being-verified"
 	LogBypassed         Code = "database-log-bypassed"
 	CommitsMissing      Code = "database-commits-missing"
 	OnlyCopy            Code = "database-only-copy"

@@ -35,6 +35,7 @@ var databaseRows = map[Code]Row{
 	NeedsRebuild:        {Severity: NoFailover, Until: Retry},
 	OnlyCopy:            {Severity: NoFailover, Until: Order},
 	LogBypassed:         {Severity: NoFailover, Until: Order},
+	DataDiffer:          {Severity: NoFailover, Until: Retry},
 	CommitsMissing:      {Severity: NoFailover, Until: Order},
 	WritesLeftOut:       {Severity: NoFailover, Until: Order},
 	UnsafeSetting:       {Severity: NoFailover, Until: ServerCheck},
@@ -78,5 +79,6 @@ var databaseRows = map[Code]Row{
 	OtherRelease:           {Severity: Advice, Until: Reload},
 
 	DatabaseSettling: {Severity: Normal, Until: ServerReports},
+	BeingVerified:    {Severity: Normal, Until: ServerReports},
 	BeingFixed:       {Severity: Normal, Until: ServerCheck},
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/logincheck"
+	"github.com/solevip/solevip/database/verify"
 )
 
 // unreachable is the driver of a server that wasn't found. To the keeper, that server rejects
@@ -146,3 +147,10 @@ func (u unreachable) PlanListening(context.Context, []string) ([]database.Step, 
 func (u unreachable) Detach(context.Context, bool) ([]database.Step, error) {
 	return nil, u.why
 }
+
+func (u unreachable) Signals(context.Context, string) (dbstate.Signals, error) {
+	return dbstate.Signals{}, u.why
+}
+
+// Source is never asked for, because the daemon serves no data of a server that wasn't found.
+func (u unreachable) Source() verify.Source { return nil }

@@ -1,0 +1,16 @@
+package postgresql
+
+import (
+	"context"
+
+	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/database/verify"
+)
+
+// Signals reports nothing, because a standby's files follow the primary's byte by byte.
+func (*Server) Signals(context.Context, string) (dbstate.Signals, error) {
+	return dbstate.Signals{}, nil
+}
+
+// Source implements [database.Verifier].
+func (*Server) Source() verify.Source { return nil }
