@@ -1,11 +1,11 @@
-// Package transfer carries copies of databases, and their settings, from one node to another, over the nodes' own TLS.
+// Package transfer carries copies of databases, their settings, and the checksums of a comparison from
+// one node to another, over the nodes' own TLS.
 //
 // It owns the way a copy is asked for, and who may ask: nodes of this cluster. It knows no database, and
 // what a copy consists of is between the two servers; a copy that breaks off must say so itself.
 package transfer
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/account"
+	"github.com/solevip/solevip/database/verify"
 	"github.com/solevip/solevip/internal/cert"
 	"github.com/solevip/solevip/internal/network/limit"
 )
@@ -44,6 +45,12 @@ type Options struct {
 	Origin func(ctx context.Context, group string) (any, error)
 	// Admit answers a node's message about a group's replication account. It may be nil.
 	Admit func(ctx context.Context, group, node string, seen netip.Addr, m account.Message) (account.Message, error)
+	// Source returns the reader of a group's server for the node that asks. It must refuse a node that
+	// is no member of that group. It may be nil.
+	Source func(group, node string) (verify.Source, error)
+	// Verify compares this node's replica with the primary for the node that asks, and refuses like
+	// Source. It may be nil.
+	Verify func(ctx context.Context, group, node string, r verify.Request, progress Progress) (verify.Result, error)
 	// Protocols serve the connections that select their ALPN name. They must authenticate the caller.
 	Protocols map[string]func(context.Context, *tls.Conn)
 	Log       *slog.Logger
@@ -53,6 +60,7 @@ type Options struct {
 type Service struct {
 	o      Options
 	server *http.Server
+	pools  map[string]*http.Transport // by peer, for the many small requests of a comparison
 }
 
 // New is a service that gives nothing yet.
@@ -60,7 +68,7 @@ func New(o Options) *Service {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
-	s := &Service{o: o}
+	s := &Service{o: o, pools: newPools(o)}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /v1/copy/{group}", s.give)
 	mux.HandleFunc("POST /v1/account/{group}", s.admit)
@@ -69,8 +77,11 @@ func New(o Options) *Service {
 	mux.HandleFunc("GET /v1/logins/{group}", s.answer("logins", o.Logins))
 	mux.HandleFunc("GET /v1/keys/{group}", s.giveKeys)
 	mux.HandleFunc("GET /v1/origin/{group}", s.answer("origin", o.Origin))
+	s.routeSource(mux)
+	mux.HandleFunc("POST /v1/verify/{group}", s.serveVerify)
 	// What is wrong with a connection is told to whoever asked, and a stranger's attempt is no news.
 	s.server = &http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)}
+	s.server.IdleTimeout = 2 * idleTime // the client closes first, so it never sends on a closed connection
 	limit.Handshakes(s.server)
 	return s
 }
@@ -96,7 +107,12 @@ func (s *Service) Serve(ln net.Listener) error {
 }
 
 // Close ends what is under way.
-func (s *Service) Close() error { return s.server.Close() }
+func (s *Service) Close() error {
+	for _, pool := range s.pools {
+		pool.CloseIdleConnections()
+	}
+	return s.server.Close()
+}
 
 // errorTrailer says why a copy broke off, after what was sent of it.
 const errorTrailer = "Solevip-Error"
@@ -150,39 +166,6 @@ func (s *Service) Get(ctx context.Context, node, group string) (io.ReadCloser, e
 		return nil, err
 	}
 	return &body{resp, node}, nil
-}
-
-// send returns a node's answer if that is a success. What names the thing asked for, in errors.
-func (s *Service) send(ctx context.Context, node, what, method, path string, content io.Reader) (*http.Response, error) {
-	at, known := s.o.Peers[node]
-	if !known {
-		return nil, fmt.Errorf("%q is not a peer of this node", node)
-	}
-	if s.o.TLS == nil {
-		return nil, errors.New("a base backup contains all data, so it is only sent over TLS: configure cluster.tls")
-	}
-	// A source that loses its power ends the copy within 20 s; with Go's defaults it takes minutes.
-	dialer := net.Dialer{Timeout: 10 * time.Second, KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interval: 3 * time.Second, Count: 5}}
-	t := &http.Transport{
-		TLSClientConfig: s.o.TLS.ClientFor(node), DialContext: dialer.DialContext, DisableKeepAlives: true,
-	}
-	req, err := http.NewRequestWithContext(ctx, method, "https://"+at.String()+path, content)
-	if err != nil {
-		return nil, err
-	}
-	resp, err := (&http.Client{Transport: t}).Do(req)
-	if err != nil {
-		return nil, fmt.Errorf("%s from %s: %w", what, node, s.o.TLS.Explain(err))
-	}
-	if resp.StatusCode != http.StatusOK {
-		defer resp.Body.Close()
-		if resp.StatusCode == http.StatusNotFound {
-			return nil, fmt.Errorf("%s from %s: solevip on that node is too old for this request", what, node)
-		}
-		why, _ := io.ReadAll(io.LimitReader(resp.Body, 1024))
-		return nil, fmt.Errorf("%s from %s: %s", what, node, bytes.TrimSpace(why))
-	}
-	return resp, nil
 }
 
 // body is a copy on its way.

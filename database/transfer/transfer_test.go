@@ -14,7 +14,7 @@ import (
 
 // pair sets up two nodes of one cluster, and an outsider from another. The first node serves what
 // send writes.
-func pair(t *testing.T, send func(to io.Writer) error) (asks, outsider *Service) {
+func pair(t *testing.T, send func(to io.Writer) error, changes ...func(*Options)) (asks, outsider *Service) {
 	t.Helper()
 	load := func(dir, node string) *cert.TLS {
 		f, err := cert.Issue(dir, node, "127.0.0.1")
@@ -38,7 +38,7 @@ func pair(t *testing.T, send func(to io.Writer) error) (asks, outsider *Service)
 		t.Fatal(err)
 	}
 	at := netip.MustParseAddrPort(ln.Addr().String())
-	gives := New(Options{Self: "db1", Peers: map[string]netip.AddrPort{"db2": at}, TLS: load(dir, "db1"),
+	o := Options{Self: "db1", Peers: map[string]netip.AddrPort{"db2": at}, TLS: load(dir, "db1"),
 		Settings: func(_ context.Context, group string) (any, error) { return []string{group}, nil },
 		Keys:     func(_ context.Context, group, node string) (any, error) { return []string{group, node}, nil },
 		Send: func(_ context.Context, group string, to io.Writer) error {
@@ -46,7 +46,11 @@ func pair(t *testing.T, send func(to io.Writer) error) (asks, outsider *Service)
 				return errors.New("no such group")
 			}
 			return send(to)
-		}})
+		}}
+	for _, change := range changes {
+		change(&o)
+	}
+	gives := New(o)
 	done := make(chan error, 1)
 	go func() { done <- gives.Serve(ln) }()
 	t.Cleanup(func() {
