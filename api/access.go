@@ -26,6 +26,12 @@ func ReadOnly(h http.Handler) http.Handler {
 			Hint: "run this command as root; solevip db status shows the positions and the tables",
 		})
 	})
+	mux.HandleFunc(verifyRoute.path, func(w http.ResponseWriter, _ *http.Request) {
+		reply(w, http.StatusForbidden, &Error{
+			What: "permission denied: only root may compare a database, because the result shows keys of rows",
+			Hint: "run this command as root; solevip db status shows when each replica was last found equal",
+		})
+	})
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
 		reply(w, http.StatusForbidden, &Error{What: "permission denied: members of group solevip may only read the status", Hint: "run this command as root"})
 	})

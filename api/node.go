@@ -68,4 +68,7 @@ type Requests interface {
 	// Errant returns the rows and statements of errant transactions, which the status leaves out.
 	// Only the control socket passes that request on: see [ReadOnly].
 	Errant(ctx context.Context, r ErrantRequest) (ErrantAnswer, error)
+	// Verify has every replica of a group compared with the primary. It has no time limit, and the end
+	// of ctx ends the work on all nodes. Only the control socket passes the request on.
+	Verify(ctx context.Context, r VerifyRequest, progress func([]VerifyProgress)) (VerifyAnswer, error)
 }

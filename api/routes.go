@@ -39,6 +39,7 @@ var (
 	vouchRoute           = postCommand("/v1/database/vouch", Node.Vouch)
 	detachRoute          = postCommand("/v1/database/detach", Node.Detach)
 	errantRoute          = post("/v1/database/extra", Node.Errant)
+	verifyRoute          = add[VerifyRequest, verifyLine](http.MethodPost, "/v1/database/verify", serveVerify)
 )
 
 // route is a row of the table, with the types that travel on it as JSON.

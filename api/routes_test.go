@@ -41,6 +41,7 @@ var released = map[string]string{
 	"Vouch":           `POST /v1/database/vouch {"group":"","operator":""}`,
 	"Detach":          `POST /v1/database/detach {"group":"","operator":""}`,
 	"Errant":          `POST /v1/database/extra {"group":""}`,
+	"Verify":          `POST /v1/database/verify {"group":""}`,
 }
 
 // echo refuses a request with the request's own text. It gives the status if that is not the one
@@ -70,8 +71,8 @@ func clientOf(t *testing.T, h http.Handler) *api.Client {
 func sendEmpty(ctx context.Context, c *api.Client, name string) error {
 	method := reflect.ValueOf(c).MethodByName(name)
 	in := []reflect.Value{reflect.ValueOf(ctx)}
-	if method.Type().NumIn() > 1 {
-		in = append(in, reflect.Zero(method.Type().In(1)))
+	for len(in) < method.Type().NumIn() {
+		in = append(in, reflect.Zero(method.Type().In(len(in))))
 	}
 	out := method.Call(in)
 	err, _ := reflect.TypeAssert[error](out[len(out)-1])

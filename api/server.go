@@ -100,11 +100,14 @@ func answer(w http.ResponseWriter, v any, err error) {
 		reply(w, http.StatusOK, v)
 		return
 	}
-	e, ok := errors.AsType[*Error](err)
-	if !ok {
-		e = &Error{What: err.Error()}
+	reply(w, http.StatusConflict, asError(err))
+}
+
+func asError(err error) *Error {
+	if e, ok := errors.AsType[*Error](err); ok {
+		return e
 	}
-	reply(w, http.StatusConflict, e)
+	return &Error{What: err.Error()}
 }
 
 func reply(w http.ResponseWriter, code int, v any) {

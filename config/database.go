@@ -39,6 +39,8 @@ type Database struct {
 	// RebuildOnMissingLog rebuilds a replica automatically when the primary no longer has the log that it
 	// needs.
 	RebuildOnMissingLog bool `mapstructure:"rebuild_on_missing_log" default:"true" json:",omitempty"`
+	// VerifyInBackground slowly compares this node's replica with the primary when nothing is in doubt.
+	VerifyInBackground bool `mapstructure:"verify_in_background" default:"true" json:",omitempty"`
 	// Addresses has, for each member, the address at which the others reach its server.
 	Addresses map[string]netip.Addr `mapstructure:"addresses" computed:"cluster.nodes.NODE.address" entry:"NODE" hint:"write addresses: {db1: 10.1.0.5, db2: 10.1.0.6}"`
 	// ReplicationTLS may be nil, which means the same as an empty one.

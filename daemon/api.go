@@ -12,6 +12,7 @@ import (
 	"github.com/solevip/solevip/daemon/internal/mailbox"
 	"github.com/solevip/solevip/daemon/internal/operator"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/database/verify"
 )
 
 // Status returns the node's status, for [api.Handler].
@@ -54,6 +55,14 @@ func (d *Daemon) CheckFailsafe(ctx context.Context, member string) error {
 		return operator.CheckFailsafe(d.ledger.Snapshot(now), member)
 	})
 	return cmp.Or(err, obstacle)
+}
+
+// VerifyReplica compares this node's replica with the primary, for another member. The caller has
+// authenticated that member.
+func (d *Daemon) VerifyReplica(
+	ctx context.Context, group string, r verify.Request, progress func(verify.Progress),
+) (verify.Result, error) {
+	return d.databases.VerifyReplica(ctx, group, r, progress)
 }
 
 // Refuse shows in the status why the configuration file was refused. An empty list clears that.

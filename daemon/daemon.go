@@ -32,6 +32,8 @@ type Daemon struct {
 	reload   *reload
 	failsafe *failsafe
 	reporter *reporter
+
+	databases *operator.Databases
 }
 
 // New returns a daemon that has done nothing yet.
@@ -117,7 +119,7 @@ func New(o Options) (*Daemon, error) {
 	pe.moves, l.drains = handlers.Moves, handlers.Drains
 	return &Daemon{
 		mailbox: box, ledger: tracker, watchers: watching, loop: l, reload: rl, reporter: rp, failsafe: fs,
-		Requests: handlers,
+		Requests: handlers, databases: handlers.Databases,
 	}, nil
 }
 

@@ -63,7 +63,7 @@ func (g *group) addKeeper(o *Options, client *ledger.Client, changed func()) {
 		Copy: copyFrom(o.Copies, g.o.Name), DownAfter: g.o.Database.DownAfter,
 		Changed: changed, Unfenced: arbiter.Unfenced(g.o.Protection, g.o.Accept),
 		RebuildOnMissingLog: g.o.Database.RebuildOnMissingLog, Admission: g.o.Database.Admission,
-		CopyKeys: g.o.Database.CopyKeys,
+		CopyKeys: g.o.Database.CopyKeys, Remote: g.o.Database.Remote, BackgroundVerify: g.o.Database.BackgroundVerify,
 	})
 	if in := g.inherited(); in != nil {
 		k.Inherit(in.Epoch)

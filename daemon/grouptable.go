@@ -300,7 +300,9 @@ func (t *groupTable) servers() map[string]operator.Server {
 	out := map[string]operator.Server{}
 	for _, g := range t.all {
 		if g.keeper != nil {
-			out[g.o.Name] = operator.Server{Keeper: g.keeper, Backup: g.o.Database.Rebuild}
+			out[g.o.Name] = operator.Server{
+				Keeper: g.keeper, Backup: g.o.Database.Rebuild, VerifyOn: g.o.Database.VerifyOn,
+			}
 		}
 	}
 	return out

@@ -107,6 +107,7 @@ groups:
       hold_answers: false
       refuse_during_move: true
       rebuild_on_missing_log: false
+      verify_in_background: false
       node_port: 5000
       replication_tls: {mode: verify-full, ca_file: /etc/ssl/db-ca.crt, cert_file: /etc/ssl/db.crt, key_file: /etc/ssl/db.key}
       addresses: {db1: 10.2.0.5}

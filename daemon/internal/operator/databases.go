@@ -15,6 +15,7 @@ import (
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/status"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/verify"
 	"github.com/solevip/solevip/internal/private"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -34,6 +35,8 @@ type Databases struct {
 type Server struct {
 	Keeper *database.Keeper
 	Backup *database.RestoreCommand // nil if new data come from the writer
+	// VerifyOn has another member compare its replica. It is nil if the members have no channel.
+	VerifyOn func(context.Context, string, verify.Request, func(verify.Progress)) (verify.Result, error)
 }
 
 // Copies gets a copy of a group's data from another node.

@@ -11,12 +11,20 @@ import (
 
 // Fit wraps a text to the width of a terminal. For any other output it changes nothing.
 func Fit(w io.Writer, text string) string {
-	if f, ok := w.(interface{ Fd() uintptr }); ok {
-		if width, _, err := term.GetSize(int(f.Fd())); err == nil && width > 0 {
-			return wrap(text, width)
-		}
+	if width := TerminalWidth(w); width > 0 {
+		return wrap(text, width)
 	}
 	return text
+}
+
+// TerminalWidth is the number of columns of a terminal, and 0 for any other output.
+func TerminalWidth(w io.Writer) int {
+	if f, ok := w.(interface{ Fd() uintptr }); ok {
+		if width, _, err := term.GetSize(int(f.Fd())); err == nil {
+			return width
+		}
+	}
+	return 0
 }
 
 // FitHelp applies [Fit] to the help of a command, and of those below it.

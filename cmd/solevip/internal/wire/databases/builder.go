@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/netip"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
@@ -24,8 +25,9 @@ import (
 type Builder struct {
 	env     *startup.Env
 	certs   *certs.Store
-	servers map[string]server // by group
-	peers   *transfer.Service // set by Serve, before any driver is used
+	servers map[string]server             // by group
+	peers   *transfer.Service             // set by Serve, before any driver is used
+	daemon  atomic.Pointer[daemon.Daemon] // set by Attach
 }
 
 // server is a group's driver, with the options that the daemon got for it.
@@ -71,6 +73,7 @@ func (b *Builder) ForGroup(g config.Group, kernel *vip.Kernel) (*daemon.Database
 	}
 	setAdmission(s.options, g, kernel, b.env.Log)
 	s.options.RebuildOnMissingLog = c.RebuildOnMissingLog
+	b.setVerification(s.options, g)
 	if r := c.RebuildCommand; r.Path != "" {
 		s.options.Rebuild = &database.RestoreCommand{Path: r.Path, Args: r.Args, User: r.User}
 	}

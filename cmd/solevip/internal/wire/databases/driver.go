@@ -1,5 +1,5 @@
 // Package databases builds the driver of each group's database, and the service by which members
-// exchange copies, settings and accounts. It knows no kind of database.
+// exchange copies, settings, accounts and checksums. It knows no kind of database.
 package databases
 
 import (

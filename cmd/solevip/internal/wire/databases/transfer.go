@@ -62,7 +62,7 @@ func (b *Builder) transferOptions() transfer.Options {
 			return fmt.Errorf(noDatabase, b.env.Node, group)
 		},
 		Origin: answer(b, database.Driver.Describe), Settings: answer(b, database.Driver.Settings), Contents: answer(b, database.Driver.Contents),
-		Keys: b.sendKeys,
+		Keys: b.sendKeys, Source: b.sourceFor, Verify: b.verifyFor,
 		Logins: func(ctx context.Context, group string) (any, error) {
 			if s := b.servers[group]; s.driver != nil {
 				return loginFacts(ctx, s.driver, vipsOf(b.env.Conf, group))
@@ -101,8 +101,8 @@ func (b *Builder) keyCopy(g config.Group, server keycopy.Server) func(context.Co
 	}
 }
 
-// sendKeys answers a member of the group, and no other node.
-func (b *Builder) sendKeys(ctx context.Context, group, node string) (any, error) {
+// driverForMember returns a group's driver for a request that only members of that group may make.
+func (b *Builder) driverForMember(group, node string) (database.Driver, error) {
 	s := b.servers[group]
 	if s.driver == nil {
 		return nil, fmt.Errorf(noDatabase, b.env.Node, group)
@@ -110,8 +110,17 @@ func (b *Builder) sendKeys(ctx context.Context, group, node string) (any, error)
 	if !slices.ContainsFunc(s.options.Peers, func(p dbstate.Peer) bool { return p.Node == node }) {
 		return nil, fmt.Errorf("%s is not a member of group %s", node, group)
 	}
+	return s.driver, nil
+}
+
+// sendKeys answers a member of the group, and no other node.
+func (b *Builder) sendKeys(ctx context.Context, group, node string) (any, error) {
+	driver, err := b.driverForMember(group, node)
+	if err != nil {
+		return nil, err
+	}
 	b.env.Log.Info("sending the server's generated certificate and keys", "group", group, "to", node)
-	return keycopy.Collect(ctx, s.driver)
+	return keycopy.Collect(ctx, driver)
 }
 
 // watchSettings compares each server's settings with the other members', for the status.

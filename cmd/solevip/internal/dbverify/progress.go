@@ -1,0 +1,65 @@
+package dbverify
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/text/printable"
+)
+
+// pipeInterval is the time between two lines of progress, unless they go to a terminal.
+const pipeInterval = 30 * time.Second
+
+// Meter shows the progress: a terminal gets one line that changes, and anything else rare lines.
+type Meter struct {
+	To io.Writer
+	// Width is that of the terminal in columns, or 0 if To is none.
+	Width int
+
+	shownAt time.Time
+}
+
+// eraseLine moves the cursor to the start of the line, and clears that.
+const eraseLine = "\r\x1b[K"
+
+// Show takes the newest progress of all replicas.
+func (m *Meter) Show(all []api.VerifyProgress) {
+	var parts []string
+	for _, p := range all {
+		parts = append(parts, p.Node+" "+describeProgress(p, len(all) == 1))
+	}
+	line := "comparing " + strings.Join(parts, ", ")
+	switch {
+	case m.Width > 0: // a line that wraps can't be erased
+		fmt.Fprint(m.To, eraseLine, printable.Truncate(line, m.Width-1, ""))
+	case m.shownAt.IsZero() || time.Since(m.shownAt) >= pipeInterval:
+		fmt.Fprintln(m.To, line)
+	default:
+		return
+	}
+	m.shownAt = time.Now()
+}
+
+// Clear makes room for the result.
+func (m *Meter) Clear() {
+	if m.Width > 0 && !m.shownAt.IsZero() {
+		fmt.Fprint(m.To, eraseLine)
+	}
+}
+
+func describeProgress(p api.VerifyProgress, detailed bool) string {
+	switch {
+	case p.Done:
+		return "(ended)"
+	case p.TotalObjects == 0:
+		return "(starting)"
+	case !detailed:
+		return fmt.Sprintf("%d%%", p.Percent)
+	}
+	return fmt.Sprintf("%d%% (%s of %s, %s of about %s)", p.Percent,
+		groupDigits(int64(p.Objects)), count(p.TotalObjects, "object"),
+		printable.Size(uint64(min(p.Bytes, p.TotalBytes))), printable.Size(uint64(p.TotalBytes)))
+}
