@@ -38,6 +38,7 @@ var libraries = map[string]string{
 	"go.yaml.in/yaml":                     "config/internal/schema",
 	"golang.org/x/net":                    "daemon/health internal/network vip/internal vrrp/conn",
 	"golang.org/x/sys":                    "cmd daemon database fence/watchdog internal raftnode vip vrrp/conn",
+	"golang.org/x/sync":                   "database/verify",
 	"golang.org/x/term":                   "cmd",
 	"golang.org/x/text":                   "internal/host/input",
 	"golang.org/x/time":                   "internal/network vip",
