@@ -10,7 +10,7 @@ const withPromotions = 6
 
 // The list keeps at most so many promotions. Beyond the newest one it has at most so many bytes.
 const (
-	maxPromotions     = 8
+	MaxPromotions     = 8
 	maxPromotionBytes = 4096
 )
 
@@ -34,7 +34,7 @@ func (d Data) PastPromotions() []Promotion {
 
 func (d Data) withPromotion(p Promotion) Data {
 	all := slices.Insert(d.PastPromotions(), 0, p)
-	for n := min(len(all), maxPromotions); ; n-- {
+	for n := min(len(all), MaxPromotions); ; n-- {
 		text, _ := json.Marshal(all[:n]) // strings can't fail
 		if n == 1 || len(text) <= maxPromotionBytes {
 			d.Promotions = string(text)

@@ -62,7 +62,7 @@ func TestPromotionsAreBounded(t *testing.T) {
 	for i := range 20 {
 		p.swap(strconv.Itoa(i))
 	}
-	if got := p.past(); len(got) != maxPromotions || got[0].Position != "19" {
+	if got := p.past(); len(got) != MaxPromotions || got[0].Position != "19" {
 		t.Errorf("after 20 promotions: %v", got)
 	}
 	long := strings.Repeat("x", maxPosition)

@@ -77,6 +77,10 @@ type Keeper struct {
 	responded    signal // a check has found the server up
 	recorded     signal // the ledger's record may have changed
 
+	signalsTurn chan struct{}      // held while the signals are read
+	verifying   sync.WaitGroup     // the daemon's own comparison of the data
+	stopVerify  context.CancelFunc // ends it; guarded by mu
+
 	note      noteFile
 	copies    copies
 	gapPrefix string                // makes the names of this process's gaps unique
@@ -96,7 +100,7 @@ func NewKeeper(o Options) *Keeper {
 	}
 	o.Log = o.Log.With("group", o.Group)
 	k := &Keeper{
-		o: o, lanes: runner.New(), gapPrefix: rand.Text()[:16],
+		o: o, lanes: runner.New(), gapPrefix: rand.Text()[:16], signalsTurn: make(chan struct{}, 1),
 		checkNow: newSignal(), heartbeatNow: newSignal(), responded: newSignal(), recorded: newSignal(),
 	}
 	for i := range k.timers {
@@ -108,6 +112,7 @@ func NewKeeper(o Options) *Keeper {
 		Group: o.Group, AloneAfter: o.AloneAfter, Never: o.Never, Unfenced: o.Unfenced, DownAfter: cmp.Or(o.DownAfter, defaultDownAfter),
 		HoldsReplies: o.Guard != nil, MarksGaps: o.Server.Abilities().MarksGaps,
 		Rebuilds: o.Copy != nil, RebuildOnMissingLog: o.RebuildOnMissingLog,
+		MayDiffer: o.Server.Abilities().MayDiffer, Verifies: o.Remote != nil, VerifiesInBackground: o.BackgroundVerify,
 	}
 	return k
 }
@@ -155,6 +160,8 @@ func (k *Keeper) dispatch(now time.Duration, e control.Event, start func(control
 			k.timers[a.Timer].Reset(a.After)
 		case control.Expect:
 			k.o.Server.Expect(a.Expected)
+		case control.StopVerify:
+			k.stopVerify()
 		default:
 			start(a)
 		}

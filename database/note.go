@@ -11,13 +11,14 @@ import (
 	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/control"
 	"github.com/solevip/solevip/database/internal/runner"
+	"github.com/solevip/solevip/database/internal/verification"
 )
 
 // noteWait is how long a check waits for a write of the note. A slower write goes on without it.
 const noteWait = 100 * time.Millisecond
 
 // note is [control.Findings] as the data directory keeps them. The tags are the file's format. It has
-// no rows or statements.
+// no rows or statements, but the background pass's cursor may be a key.
 type note struct {
 	// A note that has come with a copy of other data names those, and is ignored.
 	Node string `json:"node"`
@@ -29,6 +30,8 @@ type note struct {
 	Matched  int        `json:"matched,omitempty"`
 	Missed   string     `json:"missed,omitempty"`
 	Breach   uint64     `json:"breach,omitempty"`
+
+	Verification verification.Saved `json:"verification,omitzero"`
 }
 
 type errantNote struct {
@@ -42,7 +45,7 @@ func encodeNote(node, copyID string, f control.Findings) []byte {
 	if f == (control.Findings{}) {
 		return nil
 	}
-	n := note{node, copyID, errantNote{}, f.OnlyCopy, f.Surplus, f.Matched, f.Missed, f.Breach}
+	n := note{node, copyID, errantNote{}, f.OnlyCopy, f.Surplus, f.Matched, f.Missed, f.Breach, f.Verification}
 	if e := errantIn(f.Errant.Err); e != nil {
 		n.Errant = errantNote{e.Positions, e.Detail, e.Unacknowledged}
 	}
@@ -64,6 +67,7 @@ func decodeNote(node, copyID string, text []byte) (f control.Findings, err error
 		return f, nil
 	}
 	f.OnlyCopy, f.Surplus, f.Matched, f.Missed, f.Breach = n.OnlyCopy, n.Surplus, n.Matched, n.Missed, n.Breach
+	f.Verification = n.Verification
 	if e := n.Errant; e != (errantNote{}) {
 		f.Errant = outcome(&Errant{Positions: e.Positions, Detail: e.Detail, Unacknowledged: e.Unacknowledged})
 	}

@@ -60,7 +60,7 @@ func (k *Keeper) RebuildFrom(ctx context.Context, get func() (io.ReadCloser, err
 		return err
 	}
 	defer stream.Close()
-	return k.rebuild(ctx, &began, func(ctx context.Context) error {
+	return k.rebuild(ctx, &copyOrigin{GroupState: began}, func(ctx context.Context) error {
 		k.copies.preparing.Clear()
 		gauge.Wait(ctx, preparing(began))
 		defer context.AfterFunc(ctx, func() { stream.Close() })() // a read that hangs ends, too
@@ -90,9 +90,15 @@ func (k *Keeper) endGap(ctx context.Context, get func() (io.ReadCloser, error)) 
 	return k.view().WhyNoCopy()
 }
 
+// copyOrigin is how the group stood when a copy began.
+type copyOrigin struct {
+	dbstate.GroupState
+	isBackup bool // and not a copy of the primary's present data
+}
+
 // rebuild calls replace to install a copy, given the ledger's state when the copy began. Replace
 // may advance that state once it has verified the copy.
-func (k *Keeper) rebuild(ctx context.Context, began *dbstate.GroupState, replace func(context.Context) error) error {
+func (k *Keeper) rebuild(ctx context.Context, began *copyOrigin, replace func(context.Context) error) error {
 	if err := k.acquire(ctx); err != nil {
 		return err
 	}
@@ -102,7 +108,7 @@ func (k *Keeper) rebuild(ctx context.Context, began *dbstate.GroupState, replace
 
 // replaceData is [Keeper.rebuild] for the owner of the role lane.
 func (k *Keeper) replaceData(
-	ctx context.Context, began *dbstate.GroupState, replace func(context.Context) error,
+	ctx context.Context, began *copyOrigin, replace func(context.Context) error,
 ) error {
 	if err := cmp.Or(k.view().WhyNotReplica(), k.view().WhyNoCopy()); err != nil {
 		return err
@@ -181,9 +187,16 @@ func (k *Keeper) CheckRebuild(ctx context.Context, backup bool) (dataDir string,
 var ErrCopyNotTrusted = errors.New("the rebuild finished, but the ledger refused to register the new data")
 
 // trustNewCopy forgets what was known of the old data. The copy began when the group stood as g.
-func (k *Keeper) trustNewCopy(ctx context.Context, g dbstate.GroupState) error {
+func (k *Keeper) trustNewCopy(ctx context.Context, g copyOrigin) error {
 	failpoint.Reach("keeper.rebuild.started")
-	k.record(control.Rebuilt{Distrusts: g.Data.Distrusts})
+	e := control.Rebuilt{Distrusts: g.Data.Distrusts, Primary: g.Data.Primary, FromBackup: g.isBackup}
+	for _, member := range g.Members {
+		if member.Node == e.Primary {
+			facts, _ := proof.Parse(member.Report.Facts)
+			e.Doubts = facts.Doubts
+		}
+	}
+	k.record(e)
 	k.check(ctx)
 	switch err := k.registerCopy(ctx); {
 	case arbiter.RefusedAs(err) != "":

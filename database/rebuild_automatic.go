@@ -18,7 +18,7 @@ func (k *Keeper) rebuildAutomatically(ctx context.Context, m *control.Machine) e
 		return err
 	}
 	g := m.GroupState()
-	return k.replaceData(ctx, &g, func(ctx context.Context) error {
+	return k.replaceData(ctx, &copyOrigin{GroupState: g}, func(ctx context.Context) error {
 		gauge.Wait(ctx, preparing(g))
 		// Only the transfer is given up. A copy that has arrived is put in place.
 		receiving, stop := cancelWhen(ctx, control.CheckEvery, func() error {

@@ -48,7 +48,7 @@ func (k *Keeper) Restore(ctx context.Context, c RestoreCommand, describe func(ct
 	}
 	defer k.copies.requested.Unlock()
 	m := k.view()
-	began, primary := m.GroupState(), m.Primary()
+	began, primary := copyOrigin{m.GroupState(), true}, m.Primary()
 	return k.rebuild(ctx, &began, func(ctx context.Context) error {
 		if err := k.readyForBackup(ctx); err != nil {
 			return err
@@ -67,8 +67,8 @@ func (k *Keeper) Restore(ctx context.Context, c RestoreCommand, describe func(ct
 			Identify: func(ctx context.Context) error {
 				m := k.view()
 				// The server looks for earlier gaps after this, and the ledger refuses later ones.
-				began = m.GroupState()
-				return cmp.Or(m.WhyNoCopy(), k.identify(ctx, began))
+				began.GroupState = m.GroupState()
+				return cmp.Or(m.WhyNoCopy(), k.identify(ctx, began.GroupState))
 			},
 			CatchUp: func(ctx context.Context) error { return k.catchUp(ctx, primary) },
 		})

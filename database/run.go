@@ -16,9 +16,11 @@ func (k *Keeper) Run(ctx context.Context) {
 	tick := time.NewTicker(control.CheckEvery)
 	defer tick.Stop()
 	defer k.lanes.Stop()
+	defer k.verifying.Wait()
 	var watchers sync.WaitGroup
 	defer watchers.Wait()
-	for _, watch := range []func(context.Context){k.runHeartbeats, k.watchExits, k.watchTimers, k.hold.run} {
+	loops := []func(context.Context){k.runHeartbeats, k.watchExits, k.watchTimers, k.hold.run, k.watchSignals}
+	for _, watch := range loops {
 		watchers.Go(func() { watch(ctx) })
 	}
 	for soon := control.CheckEvery; ctx.Err() == nil; soon = min(2*soon, control.CheckEvery) {
@@ -42,6 +44,8 @@ func (k *Keeper) decide(ctx context.Context) {
 			k.lanes.Role.Start(ctx, func(ctx context.Context) { k.runStep(ctx, step) }, k.release)
 		} else if a == (control.Rehearse{}) {
 			k.startRehearsal(ctx)
+		} else if comparison, is := a.(control.Verify); is {
+			k.startVerify(ctx, comparison)
 		} else {
 			k.startUpkeep(ctx, a)
 		}
@@ -135,6 +139,8 @@ func (k *Keeper) watchTimers(ctx context.Context) {
 			fired = control.GapTimer
 		case <-k.timers[control.FollowerTimer].C:
 			fired = control.FollowerTimer
+		case <-k.timers[control.VerifyTimer].C:
+			fired = control.VerifyTimer
 		case <-ctx.Done():
 			return
 		}

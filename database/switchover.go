@@ -170,7 +170,10 @@ func (s *switchover) drainAndDemote(ctx context.Context) error {
 	last, cancel := context.WithTimeout(ctx, max(time.Until(deadline), killLimit))
 	defer cancel()
 	admission.Close()
-	return s.k.makeReadOnly(last, true)
+	if err := s.k.makeReadOnly(last, true); err != nil || s.forced() {
+		return err
+	}
+	return s.awaitVerification(ctx, 0, false) // an administrator's session can write during the drain
 }
 
 // drain ends the writes, and waits until the standby has them.
@@ -190,6 +193,9 @@ func (s *switchover) drain(ctx context.Context) error {
 	s.k.hold.awaitRelease(limited)
 	if s.forced() {
 		return nil
+	}
+	if err := s.awaitVerification(limited, verifyPause, false); err != nil {
+		return err
 	}
 	return s.checkNoRewind(ctx) // a rewind may have begun since the preparation
 }

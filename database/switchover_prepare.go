@@ -85,6 +85,10 @@ func (s *switchover) awaitWorkAndStandby(ctx context.Context) error {
 	} else if side := s.standbyReport(); side.ReplayBlocked == "" && side.Backup == "" {
 		left = control.LagLimit + reportTime // until the standby has caught up, or reports that it lags
 	}
+	// A kind of server either flushes or has its data compared, so the two share their time.
+	if err := s.awaitVerification(ctx, flushWithin, true); err != nil && !s.forced() {
+		return err
+	}
 	s.flush(ctx, flushWithin)
 	ctx, cancel := context.WithTimeout(ctx, max(left, standbyTime))
 	defer cancel()

@@ -28,7 +28,7 @@ func TestARebuildStopsTheStandbyOnlyWhenNothingDependsOnIt(t *testing.T) {
 				b.after(time.Second)
 				ended := make(chan error, 1)
 				go func() {
-					_ = b.rebuild(t.Context(), new(b.view().GroupState()), func(ctx context.Context) error {
+					_ = b.rebuild(t.Context(), &copyOrigin{GroupState: b.view().GroupState()}, func(ctx context.Context) error {
 						ended <- runner.AnnounceStop(ctx)
 						return errors.ErrUnsupported
 					})
@@ -50,7 +50,7 @@ func TestAPromotionEndsTheTransferOfARebuild(t *testing.T) {
 		b := newBench(t, 5*time.Second, replica, follows)
 		b.after(time.Second)
 		go func() {
-			_ = b.rebuild(t.Context(), new(b.view().GroupState()), func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() })
+			_ = b.rebuild(t.Context(), &copyOrigin{GroupState: b.view().GroupState()}, func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() })
 		}()
 		b.after(time.Second)
 		go func() { _ = b.Promote(t.Context(), 4) }()

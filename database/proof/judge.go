@@ -167,7 +167,7 @@ func findFault(w, r Side) Reason {
 	case r.RunID != "" && !r.Trusted:
 		return Reason{problem.NeedsCopy, r.Node, Untrusted(r.Node)}
 	}
-	return Reason{}
+	return findBypass(w, r)
 }
 
 // brokenReason is the reason for a server with a problem that makes a failover unsafe.

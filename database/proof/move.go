@@ -19,6 +19,8 @@ func (k Known) ForMove(node string) Verdict {
 		return Verdict{Unproved, Reason{problem.SlotNotCopied, node, side.Loses}}
 	case side.Backup != "":
 		return Verdict{Unproved, Reason{problem.Unconfirmed, node, side.EndsBackup()}}
+	case k.findDoubtForMove(side).isSet():
+		return Verdict{Unproved, k.findDoubtForMove(side)}
 	}
 	return verdict
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/database/internal/verification"
 )
 
 // Action is one of the types below.
@@ -58,6 +59,16 @@ type (
 	Notify struct{}
 	// LogFailure says that the event's error is new.
 	LogFailure struct{}
+	// Verify compares this replica's data with the primary's, outside the lanes. So many Replicas share
+	// the primary's budget for the background pass.
+	Verify struct {
+		Job      verification.Job
+		Replicas int
+	}
+	// StopVerify ends that comparison.
+	StopVerify struct{}
+	// LogRepair says that the data no longer differ.
+	LogRepair struct{}
 )
 
 func (RunStep) action()         {}
@@ -75,6 +86,9 @@ func (SetTimer) action()        {}
 func (Expect) action()          {}
 func (Notify) action()          {}
 func (LogFailure) action()      {}
+func (Verify) action()          {}
+func (StopVerify) action()      {}
+func (LogRepair) action()       {}
 
 // Timer names a deadline.
 type Timer int
@@ -87,6 +101,7 @@ const (
 	ConfirmTimer   // the grace for a confirmation is over
 	GapTimer
 	FollowerTimer // a follower's turn, or its pause after a failure, is over
+	VerifyTimer   // the pause after a comparison is over
 	Timers
 )
 

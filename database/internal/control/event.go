@@ -112,8 +112,14 @@ type (
 	SwitchoverEnded struct{ Refused string }
 	// StandbyProved says that a new standby has all commits: see [Machine.BeginProof].
 	StandbyProved struct{ Proof syncset.Proof }
-	// Rebuilt says that a new copy is in place. Distrusts is the ledger's count when it began.
-	Rebuilt struct{ Distrusts uint64 }
+	// Rebuilt says that a new copy is in place. Distrusts is the ledger's count when it began, and Doubts
+	// are those that the Primary had reported by then.
+	Rebuilt struct {
+		Distrusts  uint64
+		Primary    string
+		Doubts     dbstate.Doubts
+		FromBackup bool
+	}
 	// CopyRegistered says that the ledger has accepted or refused this node's copy.
 	CopyRegistered struct{}
 )

@@ -50,6 +50,9 @@ func (m *Machine) collectFacts(now time.Duration) proof.Facts {
 		LockedOut: s.LockedOut || s.Writable && m.heartbeat.lastOutcome.Cause == LoginRefused,
 	}
 	f.Slots = s.slots
+	if m.MayDiffer {
+		f.Doubts, f.Verification = m.verification.Doubts(), m.verification.Report(m.Verifies)
+	}
 	f.DeadEnd, f.ClaimsRebuild = string(m.whyNeedsRebuild()), m.rebuild.claimed
 	f.Logins, f.Leaving = m.loginFacts(), m.In(Withdrawal)
 	if !s.Up {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/database/internal/verification"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -30,6 +31,8 @@ type Findings struct {
 	Missed string
 	// Breach is the serial of the ledger's record, if the standby that it names may lack writes.
 	Breach uint64
+	// Verification is what is known of the comparisons with the primary's data.
+	Verification verification.Saved
 }
 
 // NoteRead brings the findings in the note of a copy. It precedes the first [Observed] of that copy.
@@ -60,7 +63,7 @@ func (m *Machine) Findings() Findings {
 	r := m.replica
 	f := Findings{
 		Errant: r.errant, OnlyCopy: r.onlyCopy.why, Surplus: r.onlyCopy.surplusTables, Matched: r.matchedTables,
-		Missed: m.Missed(), Breach: m.trust.findingsFile.breachSerial,
+		Missed: m.Missed(), Breach: m.trust.findingsFile.breachSerial, Verification: m.verification.Saved(),
 	}
 	if m.standby.mayLackWrites {
 		f.Breach = m.ledger.Data.Serial
@@ -75,6 +78,7 @@ func (e NoteRead) apply(m *Machine, _ time.Duration) {
 		r.copyState = copyState{}
 	}
 	m.trust.findingsFile = findingsFile{e.Copy, e.Err, e.Breach}
+	m.verification.Restore(e.Copy, e.Verification)
 	if r.errant.Err == nil {
 		r.errant = e.Errant
 	}
@@ -117,4 +121,7 @@ func (m *Machine) mayBeOnlyCopy() bool {
 // Vouched says that the ledger trusts this node's copy on an operator's word. It doesn't use the time.
 type Vouched struct{}
 
-func (Vouched) apply(m *Machine, _ time.Duration) { m.replica.onlyCopy = onlyCopyFinding{} }
+func (Vouched) apply(m *Machine, _ time.Duration) {
+	m.replica.onlyCopy = onlyCopyFinding{}
+	m.verification.RecordVouch(m.viewForVerification())
+}

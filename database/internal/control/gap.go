@@ -12,6 +12,7 @@ const MarkGapTask dbstate.Task = "mark-gap"
 // gapMark is a gap in the primary's log that [MarkGap] has yet to record in the data.
 type gapMark struct {
 	number        uint64 // counts the gaps
+	doubtSerial   uint64 // of the last doubt that has turned out to be one
 	pending       bool
 	seenAgain     bool // the gap was seen since the last MarkGap began
 	beganAfterGap bool // that MarkGap began after the gap had ended, so it can be the last

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/solevip/solevip/database/dbstate"
@@ -118,6 +119,9 @@ func (g ledgerView) summarizeReports() (all string) {
 	}
 	if !g.isPrimary() && g.Data.Standby == "" && g.serverOf(g.Data.Primary).Waits {
 		all += " waits"
+	}
+	if doubts := g.serverOf(g.Data.Primary).Doubts; !g.isPrimary() && doubts.Newest() != 0 {
+		all += " " + strconv.FormatUint(doubts.Newest(), 10)
 	}
 	for _, m := range g.Members {
 		if m.Node != g.Self && g.isPrimary() {

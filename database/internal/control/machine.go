@@ -11,6 +11,7 @@
 //   - replica.go keeps the other members replicating.
 //   - compare.go has each of them compared with the primary after a promotion.
 //   - tables.go compares the number of their tables with the primary's.
+//   - verification.go has their data compared, and says what follows from a difference.
 //   - findings.go lists what must be known of a copy after a restart.
 //   - rebuild.go decides when a replica that can't continue is rebuilt without an operator.
 //   - promote.go and demote.go have the conditions of a role change that the daemon asks for.
@@ -21,7 +22,11 @@
 // The scenarios in testdata show the machine at work.
 package control
 
-import "time"
+import (
+	"time"
+
+	"github.com/solevip/solevip/database/internal/verification"
+)
 
 // CheckEvery is the interval between checks of the server, and CheckLimit how long one may take.
 const (
@@ -41,6 +46,9 @@ type Config struct {
 	MarksGaps             bool // the driver can record a gap in the log
 	Rebuilds              bool // the keeper can fetch a copy from the primary
 	RebuildOnMissingLog   bool
+	MayDiffer             bool // a replica can have other data at the same position
+	Verifies              bool // the keeper can read the primary's data to find that out
+	VerifiesInBackground  bool
 }
 
 // Machine is the keeper's state. Only [Machine.Step] changes it. The other exported methods are
@@ -69,6 +77,7 @@ type Machine struct {
 	replies     Replies
 
 	followerWait FollowerWait
+	verification verification.State
 
 	notifiedGist string   // the gist of the facts that the daemon was last notified of
 	actions      []Action // of the current call of Step
@@ -95,7 +104,7 @@ func (e TimerFired) apply(m *Machine, now time.Duration) {
 	switch e.Timer {
 	case DownAfterTimer: // a check of a server that hangs may be running, so the daemon asks itself
 		m.emit(Notify{})
-	case AloneAfterTimer, ConfirmTimer, FollowerTimer:
+	case AloneAfterTimer, ConfirmTimer, FollowerTimer, VerifyTimer:
 		m.emit(CheckNow{})
 	case HeartbeatTimer:
 		if m.notifyIfFactsChanged(now); m.ledger.hasStandby() {

@@ -2,6 +2,7 @@ package control
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/solevip/solevip/database/dbstate"
@@ -68,7 +69,7 @@ func (m *Machine) recordCheck(now time.Duration, e Observed) {
 		s.Lag = e.ledger.estimateLag(s, e.Reading)
 		s.Problems = append(m.compareTables(s), s.Problems...)
 	}
-	s.Problems = append(m.updateFindings(s), s.Problems...)
+	s.Problems = slices.Concat(m.updateFindings(s), m.describeDifference(), s.Problems)
 	s.Problems = prepareProblems(s, m.Group)
 	o := &m.server
 	o.State, o.stop, o.killCommand = s, e.Stop, e.KillCommand

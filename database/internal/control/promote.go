@@ -92,6 +92,8 @@ func (m *Machine) WhyIncomplete(row dbstate.Heartbeat, id string) string {
 	switch moved := g.isPrimary() && g.Heartbeat.Last; {
 	case m.trust.missedWrites != "" && !g.isPrimary():
 		return g.Self + ": " + m.trust.missedWrites
+	case m.whyDataDiffer() != "":
+		return g.Self + ": " + m.whyDataDiffer()
 	case g.Data.Epoch == 0: // an operator has just named these data
 		return ""
 	case g.whyRowIsOutdated(row) != "":

@@ -13,7 +13,7 @@ import (
 // When is a replica rebuilt without an operator?
 //
 //  1. It is at a dead end, which a driver reports only after it has saved or ruled out the commits
-//     that no other member has.
+//     that no other member has. Or its data differ, and a cause on the primary explains that.
 //  2. Its data may be replaced: see [Machine.MayRebuild].
 //  3. No old copy of an earlier automatic rebuild is kept. Each rebuild keeps one, and none is deleted.
 //  4. The primary is healthy, and no disk is known to lack room. The step measures the room exactly.
@@ -34,6 +34,7 @@ const (
 	rewindInterrupted rebuildCause = "a rewind was interrupted"
 	aheadOfPrimary    rebuildCause = "a previous primary sent it commits that were never acknowledged"
 	logMissing        rebuildCause = "the primary no longer has the log that it needs"
+	dataDiffer        rebuildCause = "a load or an ALTER TABLE on the primary has left it with other data"
 )
 
 // rebuildState is what the machine remembers for automatic rebuilds.
@@ -95,6 +96,8 @@ func (m *Machine) whyNeedsRebuild() rebuildCause {
 		return m.rebuild.runningCause
 	case s.Rebuild.RewindInterrupted || m.RewindLostItsSource():
 		return rewindInterrupted
+	case s.Up && m.verification.IsExplained():
+		return dataDiffer
 	case s.Up && !m.isReplicating() && r.primary == m.ledger.Data.Primary && r.copyID == s.Copy:
 		return r.cause
 	}
@@ -131,7 +134,7 @@ func (m *Machine) whyKeepData(copyID string) string {
 		return "the replica may have the only complete copy"
 	case m.trust.findingsFile.readErr != nil:
 		return "the findings about the data can't be read (" + m.trust.findingsFile.readErr.Error() + ")"
-	case !g.Data.Trusts(g.Self, copyID) || m.server.Recovery != "":
+	case !g.Data.Trusts(g.Self, copyID) && !m.lostTrustByLoad() || m.server.Recovery != "":
 		return "the data were restored, or are not known to be complete"
 	case g.isStandby():
 		return "the replica is the synchronous standby"
@@ -143,6 +146,11 @@ func (m *Machine) whyKeepData(copyID string) string {
 		return "no copy of " + g.Data.Primary + " could be trusted now"
 	}
 	return ""
+}
+
+// lostTrustByLoad reports whether the primary's own writes explain why the ledger distrusts this copy.
+func (m *Machine) lostTrustByLoad() bool {
+	return m.verification.IsExplained() && m.verification.WasTrusted(m.viewForVerification())
 }
 
 // whyNoRebuild says what prevents an automatic rebuild, apart from the pause and other members'
@@ -195,11 +203,11 @@ func claimsRebuild(s proof.Side) bool { return s.ClaimsRebuild }
 func (m *Machine) considerRebuild(now time.Duration) {
 	r := &m.rebuild
 	r.lastFailover.updateFromLedger(m.ledger)
-	if m.isReplicating() {
+	if m.isReplicating() && m.verification.Differs() == "" {
 		r.nextAttemptAt, r.pause, r.failureNotified = 0, 0, false
 	}
 	cause := m.whyNeedsRebuild()
-	proved := cause == rewindInterrupted || cause != "" && m.steps.last == Follow
+	proved := cause == rewindInterrupted || cause == dataDiffer || cause != "" && m.steps.last == Follow
 	if !proved || now < r.nextAttemptAt || m.whyNoRebuild() != "" {
 		r.claimed = false
 		return

@@ -290,7 +290,7 @@ func (p *player) endStepOrTask(words string) {
 		outcome = Outcome{errors.New(failure), causes[failure]}
 	}
 	if name == "rebuild" && !failed {
-		p.step(Rebuilt{p.ledger.Data.Distrusts})
+		p.step(Rebuilt{Distrusts: p.ledger.Data.Distrusts})
 	}
 	for step, known := range stepNames {
 		if known == name {

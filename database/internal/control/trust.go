@@ -76,6 +76,9 @@ func (m *Machine) updateMissedWrites(now time.Duration, s dbstate.State) {
 }
 
 func (m *Machine) recordMissedWrites(why string) {
+	if m.MayDiffer && m.trust.missedWrites == "" {
+		m.verification.RecordGap(m.ledger.isPrimary())
+	}
 	if m.trust.missedWrites == "" {
 		m.trust.distrustsWhenMissed = m.ledger.Data.Distrusts
 	}
@@ -154,6 +157,7 @@ func (e Rebuilt) apply(m *Machine, _ time.Duration) {
 	m.steps, m.replica.copyState = stepHistory{activity: m.steps.activity}, copyState{}
 	m.rebuild.followFailure, m.server.Rebuild = followFailure{}, dbstate.Rebuild{}
 	m.trust.missedWrites, m.trust.newCopy = "", newCopy{pending: true, distrustsAtStart: e.Distrusts}
+	m.verification.RecordRebuild(e.Primary, e.Doubts, e.FromBackup)
 	m.server.Copy, m.server.downSince, m.standby.silentSince = "", 0, 0
 	m.server.checkNumber = m.server.lastBegunCheck // a check that has begun may be of the old data
 }
@@ -169,6 +173,8 @@ func (m *Machine) WhyNotVouch(s dbstate.State) error {
 		return errors.New(describeGap(s))
 	case m.Errant() != nil:
 		return m.Errant()
+	case m.verification.Differs() != "":
+		return errors.New(m.whyDataDiffer())
 	case !s.Up || s.Source != primary.Address || !s.Connected:
 		return fmt.Errorf("the database server is not replicating from %s", primary.Node)
 	}

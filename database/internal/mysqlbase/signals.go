@@ -7,4 +7,6 @@ import (
 )
 
 // Signals implements [database.Verifier].
-func (s Shared) Signals(context.Context, string) (dbstate.Signals, error) { return dbstate.Signals{}, nil }
+func (s Shared) Signals(context.Context, string) (dbstate.Signals, error) {
+	return dbstate.Signals{}, nil
+}
