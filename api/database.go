@@ -138,6 +138,8 @@ type DatabaseNode struct {
 	Role    DatabaseRole  `json:"role,omitempty"`
 	State   DatabaseState `json:"state,omitempty"`
 	Replication
+	// Verification is nil for the primary, and for a replica that doesn't compare its data by itself.
+	Verification *Verification `json:"verification,omitempty"`
 }
 
 // DatabaseServer is the server of the node that was asked.

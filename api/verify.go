@@ -7,6 +7,17 @@ import (
 	"net/http"
 )
 
+// Verification is what a replica reports of the comparisons of its data with the primary's.
+type Verification struct {
+	// EqualAt is when the last comparison of everything began that found it equal, in RFC 3339.
+	EqualAt string `json:"equal_at,omitempty"`
+	// Running says that the daemon is comparing, and Percent how far it has come.
+	Running bool `json:"running,omitempty"`
+	Percent int  `json:"percent,omitempty"`
+	// Failed is why the last comparison did not finish.
+	Failed string `json:"failed,omitempty"`
+}
+
 // VerifyRequest asks for a comparison of every replica of a group with the primary.
 type VerifyRequest struct {
 	Group string `json:"group"`
@@ -159,7 +170,7 @@ func (c *Client) Verify(
 		case err != nil && ctx.Err() != nil:
 			return none, context.Cause(ctx)
 		case err != nil:
-			return none, &Error{What: "the daemon exited or reloaded during the comparison", Hint: "run the command again"}
+			return none, &Error{What: "the daemon exited or reloaded during the comparison", Hint: "try again"}
 		case line.Error != nil:
 			return none, line.Error
 		case line.Answer != nil:

@@ -135,6 +135,7 @@ func takeOver(g api.Group, n api.DatabaseNode) string {
 var obstacles = map[problem.Code]string{
 	problem.MayLackWrites:     "async",
 	problem.NoStandby:         "not synchronous",
+	problem.DataDiffer:        "data differ",
 	problem.Behind:            "lag",
 	problem.NodeOutOfService:  "out of service",
 	problem.Maintenance:       "maintenance",

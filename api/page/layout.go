@@ -53,11 +53,11 @@ func (w *writer) details(v view) {
 		w.section("services", "Services", func() { list(w, "", all, w.services, "") })
 	}
 	for _, line := range v.drain() {
-		w.section("drain", "Drain", func() { w.print("<p>%s</p>\n", line) })
+		w.section("drain", "Drain", func() { w.print("<small>%s</small>\n", line) })
 	}
 	if len(v.Failbacks) > 0 {
 		w.section("failback", "Failback", func() {
-			list(w, "", v.Failbacks, func(line string) { w.print("<p>%s</p>\n", line) }, "")
+			list(w, "", v.Failbacks, func(line string) { w.print("<small>%s</small>\n", line) }, "")
 		})
 	}
 	if len(v.Changes) > 0 {
@@ -224,6 +224,9 @@ func (w *writer) database(d database) {
 		list(w, "<tr>", row, func(text string) { w.print(cell, text) }, "\n")
 		cell = "<td>%s"
 	}, "</table>")
+	for _, line := range dbstatus.Comparisons(d.Group) {
+		w.print("<small>%s</small>\n", line)
+	}
 	w.optional("Protection: %s", problem.ProtectionWords(d.InForce))
 	w.print("</li>\n")
 }

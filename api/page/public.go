@@ -18,12 +18,13 @@ const hidden = "(details: sudo solevip status)"
 // plainFields are the JSON names of the fields that hold a name, an address, a state or a time. Any
 // other field may quote a hook, a check or a device, so a new one is hidden until it is listed here.
 var plainFields = []string{
-	"action", "address", "addresses", "at", "boot", "by", "cluster", "device", "ends", "evidence", "first", "fork",
-	"forwarding", "from", "group", "groups", "gtid", "holder", "holds", "interface", "kind", "known_as", "leader",
-	"lsn", "mac", "manager", "managers", "members", "method", "name", "next", "no_quorum_without", "node",
-	"outcome", "partner", "phase", "position", "power", "powered_on", "preferred", "previous", "protection",
-	"protection_in_force", "reads", "reported_by", "role", "run_on", "scheduler", "section", "services", "since",
-	"spare", "state", "successor", "suspect", "target", "to", "up_on", "version", "waits_for", "writer",
+	"action", "address", "addresses", "at", "boot", "by", "cluster", "device", "ends", "equal_at", "evidence",
+	"first", "fork", "forwarding", "from", "group", "groups", "gtid", "holder", "holds", "interface", "kind",
+	"known_as", "leader", "lsn", "mac", "manager", "managers", "members", "method", "name", "next",
+	"no_quorum_without", "node", "outcome", "partner", "phase", "position", "power", "powered_on", "preferred",
+	"previous", "protection", "protection_in_force", "reads", "reported_by", "role", "run_on", "scheduler",
+	"section", "services", "since", "spare", "state", "successor", "suspect", "target", "to", "up_on", "version",
+	"waits_for", "writer",
 }
 
 // WithoutText returns a node whose status has no messages, for readers who must not see hooks'

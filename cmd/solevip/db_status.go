@@ -116,6 +116,9 @@ func printMembers(w io.Writer, g api.Group) {
 		row[0] = "  " + row[0]
 	}
 	_ = cli.Table(w, rows...)
+	for _, line := range dbstatus.Comparisons(g) {
+		fmt.Fprintln(w, "  "+line)
+	}
 }
 
 // printServer writes what only the server's own node knows.

@@ -3,6 +3,7 @@ package main
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/api/verdict"
@@ -151,5 +152,18 @@ func TestStatusShowsTheProtectionInForce(t *testing.T) {
 		if got := protection(g); got != inForce {
 			t.Errorf("status shows %s, want %s", got, inForce)
 		}
+	}
+}
+
+func TestDBStatusSaysWhenEachReplicaWasFoundEqual(t *testing.T) {
+	g, at := threeMembers(), time.Date(2027, 1, 8, 4, 10, 52, 0, time.Local)
+	g.Database.Nodes[1].Verification = &api.Verification{
+		EqualAt: at.UTC().Format(time.RFC3339), Running: true, Percent: 37,
+	}
+	g.Database.Nodes[2].Verification = &api.Verification{Failed: "no route"}
+	want := "  data on db2: last found equal at 2027-01-08 04:10:52 " + at.Format("MST") + "; comparing, 37% done\n" +
+		"  data on db3: not found equal to the primary's yet; the last comparison did not finish: no route\n"
+	if got := dbStatusOn("db1", g); !strings.Contains(got, want) {
+		t.Errorf("got:\n%s", got)
 	}
 }

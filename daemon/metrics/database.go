@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"slices"
+	"time"
 
 	"github.com/solevip/solevip/api"
 )
@@ -18,6 +19,10 @@ var (
 	dataErrant     = desc("solevip_database_extra", "1 while this node's server has errant transactions, and so doesn't replicate from the primary.", "group")
 	dataReplica    = desc("solevip_database_replica_problem", "1 for a member other than the synchronous standby that doesn't replicate, with the cause.", "group", "node", "code")
 	dataProblems   = desc("solevip_database_problems", "Problems of this node's server, by whether they put acknowledged writes at risk.", "group", "breaks")
+
+	dataEqualAt = desc("solevip_database_verified_timestamp_seconds",
+		"When the last comparison began that found all of a replica's data equal to the primary's; 0 if none has.",
+		"group", "node")
 )
 
 // database shows the data behind a group.
@@ -34,6 +39,12 @@ func (g gauges) database(group string, d *api.Database) {
 	g.truth(dataNoStandby, d.Primary != "" && d.DetachedBy == "" && !complete, group)
 	for _, p := range d.ReplicaProblems {
 		g.value(dataReplica, 1, group, p.Node, string(p.Code))
+	}
+	for _, n := range d.Nodes {
+		if n.Verification != nil {
+			at, _ := time.Parse(time.RFC3339, n.Verification.EqualAt) // "" gives a time before 1970
+			g.value(dataEqualAt, float64(max(at.Unix(), 0)), group, n.Node)
+		}
 	}
 	s := d.Server
 	if s == nil {

@@ -79,8 +79,14 @@ var whole = api.Status{
 				{Kind: "addresses", Name: "addresses", Members: []api.ServiceMember{{Node: "db1", State: api.ServiceRunning}}},
 			},
 			Checks: []api.Check{{Name: "disk", State: "bad"}},
-			Database: &api.Database{Primary: "db1", Standby: "db2", ReplicaProblems: []api.Problem{{Code: "database-not-receiving", Node: "db3"}}, Nodes: []api.DatabaseNode{{Node: "db2", Complete: true, MayTakeOver: true}}, Server: &api.DatabaseServer{Up: true, Writable: true, Waiting: 3, OldestWaitMS: 2000, LagMS: 1500, Errant: "x",
-				Problems: []api.DatabaseProblem{{Text: "a", Breaks: true}, {Text: "b"}}}}},
+			Database: &api.Database{Primary: "db1", Standby: "db2", Nodes: []api.DatabaseNode{
+				{Node: "db2", Complete: true, MayTakeOver: true,
+					Verification: &api.Verification{EqualAt: "2027-01-08T12:00:00Z"}},
+				{Node: "db3", Verification: &api.Verification{Running: true}},
+			}, ReplicaProblems: []api.Problem{{Code: "database-not-receiving", Node: "db3"}},
+				Server: &api.DatabaseServer{
+					Up: true, Writable: true, Waiting: 3, OldestWaitMS: 2000, LagMS: 1500, Errant: "x",
+					Problems: []api.DatabaseProblem{{Text: "a", Breaks: true}, {Text: "b"}}}}},
 		{Name: "web", Protection: "vrrp", Role: "arbiter"},
 	},
 	VirtualServers: []api.VirtualServer{{Name: "www", Group: "web", Quorum: true, RealServers: []api.RealServer{

@@ -23,16 +23,16 @@ type sourceCall[Request, Answer any] struct {
 }
 
 var (
-	listCall     = callWithoutRequest("list", verify.Source.List)
+	listCall     = withoutRequest("list", verify.Source.List)
 	describeCall = sourceCall[[]verify.Name, []verify.Description]{"describe", verify.Source.Describe}
 	splitCall    = sourceCall[verify.SplitRequest, verify.Split]{"split", verify.Source.Split}
 	sumCall      = sourceCall[[]verify.Piece, []verify.Sums]{"sum", verify.Source.Sum}
 	locateCall   = sourceCall[verify.Piece, verify.Range]{"locate", verify.Source.Locate}
-	markCall     = callWithoutRequest("mark", verify.Source.Mark)
+	markCall     = withoutRequest("mark", verify.Source.Mark)
 	awaitCall    = sourceCall[string, bool]{"await", verify.Source.Await}
 )
 
-func callWithoutRequest[A any](name string, do func(verify.Source, context.Context) (A, error)) sourceCall[struct{}, A] {
+func withoutRequest[A any](name string, do func(verify.Source, context.Context) (A, error)) sourceCall[struct{}, A] {
 	return sourceCall[struct{}, A]{name, func(s verify.Source, ctx context.Context, _ struct{}) (A, error) {
 		return do(s, ctx)
 	}}

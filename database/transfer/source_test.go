@@ -76,7 +76,8 @@ func TestEveryCallOfASourceArrivesUnchangedOverOneConnection(t *testing.T) {
 	table := verify.Name{Kind: verify.KindTable, Schema: "shop", Name: "größe <`'>"}
 	key := []verify.Column{{Name: "id", Type: "varbinary"}}
 	bound := verify.Bound{{0xff, 0}, {}, nil} // an empty value is not NULL
-	piece := verify.Piece{Span: verify.Span{Table: table, Key: key, After: bound}, Columns: key, Only: []uint32{1<<32 - 1}}
+	span := verify.Span{Table: table, Key: key, After: bound}
+	piece := verify.Piece{Span: span, Columns: key, Only: []uint32{1<<32 - 1}}
 	split := verify.SplitRequest{Span: piece.Span, Rows: 1000, Count: 4}
 	for name, row := range map[string]struct {
 		request, answer any

@@ -55,7 +55,8 @@ func (s *Service) serveVerify(w http.ResponseWriter, r *http.Request) {
 			_ = lines.Encode(line) // the peer notices an answer that breaks off
 			return
 		case <-tick.C:
-			if lines.Encode(verifyLine{Progress: *newest.Load()}) != nil || http.NewResponseController(w).Flush() != nil {
+			err := lines.Encode(verifyLine{Progress: *newest.Load()})
+			if err != nil || http.NewResponseController(w).Flush() != nil {
 				cancel()
 			}
 		}

@@ -225,3 +225,21 @@ func TestEveryNodeKnowsWhatAMoveLoses(t *testing.T) {
 		t.Errorf("%+v", d)
 	}
 }
+
+func TestAReplicasComparisonsAreShown(t *testing.T) {
+	facts := following
+	facts.Verification = dbstate.Verification{Able: true, EqualAt: 86400, Running: true, Percent: 37, Failed: "down"}
+	snap, g := paired(facts)
+	snapshottest.Renew(snap.Cluster, time.Second, "db1", "db2")
+	want := api.Verification{EqualAt: "1970-01-02T00:00:00Z", Running: true, Percent: 37, Failed: "down"}
+	nodes := databaseStatus(snap.Cluster, g, nil).Nodes
+	v := nodes[1].Verification
+	if v == nil || *v != want || nodes[0].Verification != nil || nodes[2].Verification != nil {
+		t.Errorf("got %+v", nodes)
+	}
+	snapshottest.Renew(snap.Cluster, time.Minute, "db1")
+	v = databaseStatus(snap.Cluster, g, nil).Nodes[1].Verification
+	if *v != (api.Verification{EqualAt: want.EqualAt}) {
+		t.Errorf("a node that is not responding shows %+v", v)
+	}
+}

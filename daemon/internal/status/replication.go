@@ -6,10 +6,11 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/proof"
 )
 
-// addReplication adds each member's address, role, state, position and lag.
+// addReplication adds each member's address, role, state, position, lag and comparisons.
 func addReplication(cl *snapshot.Cluster, g *snapshot.Group, d *api.Database) {
 	c := DatabaseCase(cl, g)
 	known := c.Remembering()
@@ -20,6 +21,9 @@ func addReplication(cl *snapshot.Cluster, g *snapshot.Group, d *api.Database) {
 		s := known.Side(n.Node)
 		n.Address, n.Role = g.Config.Servers[n.Node], d.RoleOf(*n)
 		n.State = serverState(*n, s, current(s), d.Primary)
+		if n.Node != d.Primary && d.DetachedBy == "" {
+			n.Verification = verificationStatus(s.Verification, current(s))
+		}
 		r := s.Replication
 		if r == nil || !current(s) {
 			continue
@@ -32,6 +36,18 @@ func addReplication(cl *snapshot.Cluster, g *snapshot.Group, d *api.Database) {
 			n.LagMS, n.LagBytes = r.LagMS, r.LagBytes
 		}
 	}
+}
+
+// verificationStatus keeps only the time of the last equal comparison from a report that is stale.
+func verificationStatus(v dbstate.Verification, current bool) *api.Verification {
+	if !v.Able {
+		return nil
+	}
+	s := &api.Verification{EqualAt: wallTime(v.EqualAt * 1000)}
+	if current {
+		s.Running, s.Percent, s.Failed = v.Running, v.Percent, v.Failed
+	}
+	return s
 }
 
 // serverState sums up a member's report. The first match wins, so a cause comes before its effects.

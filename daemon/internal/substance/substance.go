@@ -18,6 +18,7 @@ func stillDatabase(d *api.Database) *api.Database {
 	still.Nodes = slices.Clone(d.Nodes)
 	for i := range still.Nodes {
 		still.Nodes[i].Replication = api.Replication{}
+		still.Nodes[i].Verification = nil // the background pass never ends, and a difference is a problem
 	}
 	if d.Server == nil {
 		return &still

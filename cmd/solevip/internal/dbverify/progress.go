@@ -31,7 +31,11 @@ func (m *Meter) Show(all []api.VerifyProgress) {
 	for _, p := range all {
 		parts = append(parts, p.Node+" "+describeProgress(p, len(all) == 1))
 	}
-	line := "comparing " + strings.Join(parts, ", ")
+	m.ShowLine("comparing " + strings.Join(parts, ", "))
+}
+
+// ShowLine takes the newest progress in words.
+func (m *Meter) ShowLine(line string) {
 	switch {
 	case m.Width > 0: // a line that wraps can't be erased
 		fmt.Fprint(m.To, eraseLine, printable.Truncate(line, m.Width-1, ""))
@@ -47,6 +51,7 @@ func (m *Meter) Show(all []api.VerifyProgress) {
 func (m *Meter) Clear() {
 	if m.Width > 0 && !m.shownAt.IsZero() {
 		fmt.Fprint(m.To, eraseLine)
+		m.shownAt = time.Time{}
 	}
 }
 

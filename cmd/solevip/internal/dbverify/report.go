@@ -53,7 +53,7 @@ func headline(a api.VerifyAnswer, c api.Comparison) string {
 	}
 	switch {
 	case c.Result == api.VerifyDifferent:
-		return fmt.Sprintf("✗ %s differs from the primary %s%s", c.Node, a.Primary, scope)
+		return fmt.Sprintf("✕ %s differs from the primary %s%s", c.Node, a.Primary, scope)
 	case c.Error != "":
 		return fmt.Sprintf("? %s could not be compared with the primary %s", c.Node, a.Primary)
 	case c.Result != api.VerifyEqual:
@@ -62,7 +62,8 @@ func headline(a api.VerifyAnswer, c api.Comparison) string {
 	case c.Physical:
 		return fmt.Sprintf("✓ %s matches the primary %s in what can differ between physical copies", c.Node, a.Primary)
 	case len(c.Skipped) > 0:
-		return fmt.Sprintf("✓ %s has the same data as the primary %s%s, apart from what was skipped", c.Node, a.Primary, scope)
+		return fmt.Sprintf("✓ %s has the same data as the primary %s%s, apart from what was skipped",
+			c.Node, a.Primary, scope)
 	}
 	return fmt.Sprintf("✓ %s has the same data as the primary %s%s", c.Node, a.Primary, scope)
 }
@@ -79,7 +80,8 @@ func details(primary string, c api.Comparison) (lines []string) {
 	}
 	took := (time.Duration(c.TookMS) * time.Millisecond).Round(100 * time.Millisecond)
 	if c.Physical {
-		return append(lines, "rows are not compared: a replica is a physical copy, which replays every change to the files",
+		return append(lines,
+			"rows are not compared: a replica is a physical copy, which replays every change to the files",
 			fmt.Sprintf("checked %s, such as the versions of collations, in %v", count(c.Objects, "object"), took))
 	}
 	lines = append(lines, fmt.Sprintf("compared %s with %s, and %s, in %v",
@@ -144,7 +146,7 @@ func nextSteps(a api.VerifyAnswer) (lines []string) {
 			stale = append(stale, c.Node)
 		}
 		local = local || slices.ContainsFunc(c.Differences, func(d api.Difference) bool { return d.Local })
-		locked = locked || slices.ContainsFunc(c.Skipped, func(s api.Skipped) bool { return s.Why == string(verify.Locked) })
+		locked = locked || slices.ContainsFunc(c.Skipped, isLocked)
 		failed = failed || c.Error != ""
 	}
 	if len(stale) > 0 {
@@ -166,6 +168,8 @@ func nextSteps(a api.VerifyAnswer) (lines []string) {
 	}
 	return lines
 }
+
+func isLocked(s api.Skipped) bool { return s.Why == string(verify.Locked) }
 
 // count is [cli.Count] with commas in a large number.
 func count[N int | int64](n N, what string) string {

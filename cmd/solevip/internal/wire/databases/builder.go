@@ -73,7 +73,10 @@ func (b *Builder) ForGroup(g config.Group, kernel *vip.Kernel) (*daemon.Database
 	}
 	setAdmission(s.options, g, kernel, b.env.Log)
 	s.options.RebuildOnMissingLog = c.RebuildOnMissingLog
-	b.setVerification(s.options, g)
+	s.options.BackgroundVerify = c.VerifyInBackground
+	if b.env.Conf.Cluster.TLS != (config.TLS{}) {
+		connectComparisons(s.options, g.Name, func() *transfer.Service { return b.peers })
+	}
 	if r := c.RebuildCommand; r.Path != "" {
 		s.options.Rebuild = &database.RestoreCommand{Path: r.Path, Args: r.Args, User: r.User}
 	}
@@ -101,6 +104,9 @@ func (b *Builder) ForGroup(g config.Group, kernel *vip.Kernel) (*daemon.Database
 	b.servers[g.Name] = s
 	return s.options, err
 }
+
+// Attach lets the other members have this node's replicas compared.
+func (b *Builder) Attach(d *daemon.Daemon) { b.daemon.Store(d) }
 
 // Follow watches where each server is, until the cleanup.
 func (b *Builder) Follow(reload func(context.Context)) {

@@ -53,6 +53,7 @@ const noDatabase = "%s has no database for group %s"
 
 // transferOptions answers the other members' requests from this node's servers.
 func (b *Builder) transferOptions() transfer.Options {
+	compared := comparisons{self: b.env.Node, driver: b.driverForMember, daemon: b.daemon.Load}
 	return transfer.Options{
 		Self: b.env.Node, Peers: copyPorts(b.env.Conf, b.env.Node), Log: b.env.Log.With("component", "copies"),
 		Send: func(ctx context.Context, group string, to io.Writer) error {
@@ -62,7 +63,7 @@ func (b *Builder) transferOptions() transfer.Options {
 			return fmt.Errorf(noDatabase, b.env.Node, group)
 		},
 		Origin: answer(b, database.Driver.Describe), Settings: answer(b, database.Driver.Settings), Contents: answer(b, database.Driver.Contents),
-		Keys: b.sendKeys, Source: b.sourceFor, Verify: b.verifyFor,
+		Keys: b.sendKeys, Source: compared.openSource, Verify: compared.verifyReplica,
 		Logins: func(ctx context.Context, group string) (any, error) {
 			if s := b.servers[group]; s.driver != nil {
 				return loginFacts(ctx, s.driver, vipsOf(b.env.Conf, group))
