@@ -189,7 +189,11 @@ func Obstacle(cl *snapshot.Cluster, g *snapshot.Group, node string) string {
 func Successors(cl *snapshot.Cluster, g *snapshot.Group) (names []string) {
 	for _, node := range g.Config.Members {
 		n, registered := cl.Record.Nodes[node]
-		if node != cl.Self && registered && !n.Fenced && !cl.Silent(node) && Obstacle(cl, g, node) == "" && DataForMove(cl, g, node).Whole() {
+		if node == cl.Self || !registered || n.Fenced || cl.Silent(node) || Obstacle(cl, g, node) != "" {
+			continue
+		}
+		// A holder that gives a group up is failing, so it waits for no comparison.
+		if data := DataForMove(cl, g, node); data.Whole() || data.Code == problem.BeingVerified {
 			names = append(names, node)
 		}
 	}

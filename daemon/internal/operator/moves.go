@@ -41,8 +41,20 @@ func (q *Moves) Switchover(ctx context.Context, req api.SwitchoverRequest) (api.
 	return q.switchover(ctx, req, req.Force)
 }
 
-// switchover lets a drain accept the loss of replication slots, and force nothing else.
+// switchover lets a drain accept the loss of replication slots, and force nothing else. It begins
+// again if the primary has called the move off for a comparison that the plan didn't know of.
 func (q *Moves) switchover(
+	ctx context.Context, req api.SwitchoverRequest, mayLoseSlots bool,
+) (api.SwitchoverAnswer, error) {
+	for attempt := 1; ; attempt++ {
+		a, err := q.attemptSwitchover(ctx, req, mayLoseSlots)
+		if _, again := errors.AsType[keptForComparison](err); !again || attempt == comparisonAttempts {
+			return a, err
+		}
+	}
+}
+
+func (q *Moves) attemptSwitchover(
 	ctx context.Context, req api.SwitchoverRequest, mayLoseSlots bool,
 ) (api.SwitchoverAnswer, error) {
 	p, err := q.planWhenProved(ctx, req)
@@ -119,6 +131,9 @@ func (q *Moves) carryOut(ctx context.Context, group string, p move) (api.Switcho
 	}
 	if errors.Is(err, errKept) && p.from.Data.Known() {
 		if why := q.awaitRefusal(ctx, group, p.primary, proof.Fresh+proof.Every); why != "" {
+			if isNewlyInDoubt(ctx, q.Loop, group, p.to, p.cleared) {
+				return answer, keptForComparison{refusedMove(group, p, why)}
+			}
 			return answer, refusedMove(group, p, why)
 		}
 	}
@@ -135,6 +150,8 @@ type move struct {
 	limit time.Duration
 	// unproved says that it is refused for want of a proof that may yet come.
 	unproved bool
+	compared bool        // that proof is a comparison of the target's data
+	cleared  uint64      // see [clearedBy]
 	replaces bool        // the target must first become the synchronous standby
 	primary  proof.Side  // the holder's database server, when the move was planned
 	services bool        // the group has some
@@ -195,8 +212,13 @@ func planWith(forecaster status.ForecastFunc, snap *snapshot.Snapshot, g *snapsh
 		m.replaces = true
 		return m, nil
 	}
-	if why := forecast[to].Refusal; !why.IsZero() && !req.Force {
-		m.unproved = why.Passing
+	m.cleared = clearedBy(fitness.Proof(cl, g), to)
+	why := forecast[to].Refusal
+	if req.Force { // the primary would wait for the comparison all the same
+		why = status.BeingVerified(cl, g, to)
+	}
+	if !why.IsZero() {
+		m.unproved, m.compared = why.Passing, why.Code == problem.BeingVerified
 		return m, refusedTarget(g.Name, to, why)
 	}
 	m.warning = forecast[to].HandoverObstacle
@@ -297,8 +319,10 @@ func chooseTarget(cl *snapshot.Cluster, g *snapshot.Group, forecast map[string]v
 const proofTime = 5 * time.Second
 
 // planWhenProved plans a move. It waits up to [proofTime] if only the proof of the target's data is
-// missing, or a member's first probe of the services. It also waits out a pause of the target's replay.
+// missing, or a member's first probe of the services. It also waits out a pause of the target's replay,
+// and a comparison of its data.
 func (q *Moves) planWhenProved(ctx context.Context, req api.SwitchoverRequest) (move, error) {
+	comparison := comparisonWait{dryRun: req.DryRun}
 	for began, limit := time.Now(), proofTime; ; {
 		snap, err := q.Loop.Snapshot(ctx)
 		if err != nil {
@@ -309,8 +333,15 @@ func (q *Moves) planWhenProved(ctx context.Context, req api.SwitchoverRequest) (
 			return move{}, noSuchGroup(req.Group)
 		}
 		p, err := planMove(snap, g, req)
-		if side := fitness.Proof(snap.Cluster, g).Side(p.to); side.ReplayBlocked != "" && !side.Applying {
+		side := fitness.Proof(snap.Cluster, g).Side(p.to)
+		if side.ReplayBlocked != "" && !side.Applying {
 			limit = proofTime + proof.PauseTime
+		}
+		if p.compared {
+			if why := comparison.whyGiveUp(side.Verification); why != "" {
+				return p, refusedForComparison(req, err, why)
+			}
+			began = time.Now() // any other proof has its full time afterwards
 		}
 		if !p.unproved || time.Since(began) > limit {
 			return p, err
@@ -504,7 +535,7 @@ func (q *Moves) OutOfService(ctx context.Context, req api.OutOfServiceRequest) e
 		awaitReplaced(ctx, q.Loop, req.Node, snap)
 	}
 	for _, g := range served {
-		if why := q.awaitRefusal(ctx, g.Name, g.Primary, g.HandOverTime+extraTime(q.Client.Newest(), g.Name)); why != "" {
+		if why := awaitHandOver(ctx, q, snap, g); why != "" {
 			return &api.Error{
 				What: fmt.Sprintf("%s is marked out of service, but still serves %s: %s", req.Node, g.Name, why),
 				Hint: "the group switches over as soon as possible; to cancel that: " + problem.Solevip("node", "online", req.Node),

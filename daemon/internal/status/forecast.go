@@ -73,6 +73,15 @@ func (j *judge) addHandoverData(m *verdict.Member, g *snapshot.Group) {
 	}
 }
 
+// BeingVerified is why a planned move to a member waits for a comparison of its data, or zero.
+func BeingVerified(cl *snapshot.Cluster, g *snapshot.Group, node string) verdict.Cause {
+	v := fitness.DataForMove(cl, g, node)
+	if v.Code != problem.BeingVerified {
+		return verdict.Cause{}
+	}
+	return verdict.Cause{Passing: true, Problem: problem.Problem{Code: v.Code, Group: g.Name, Node: node, What: v.Why}}
+}
+
 // Unrehearsed is why an operator's move to a member needs --force, or zero.
 func Unrehearsed(cl *snapshot.Cluster, g *snapshot.Group, node string) verdict.Cause {
 	why, pending := fitness.Proof(cl, g).Unrehearsed(node)
