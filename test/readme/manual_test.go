@@ -106,3 +106,12 @@ func TestEarlierReleasesHaveNumbers(t *testing.T) {
 		}
 	}
 }
+
+// TestDumpCommandsCanBeRead fails at once for an edit that would break the long test that types them.
+func TestDumpCommandsCanBeRead(t *testing.T) {
+	for _, tool := range []string{"mysqldump", "mariadb-dump", "mydumper", "pg_dump"} {
+		if commands := manual.DumpCommands(t, tool); !strings.Contains(commands[0], tool+" ") {
+			t.Errorf("the commands for %s are %q", tool, commands)
+		}
+	}
+}

@@ -10,16 +10,16 @@ import (
 )
 
 func (w *week) loadDump() {
-	for _, section := range map[nspawn.Database][]string{
+	for _, tool := range map[nspawn.Database][]string{
 		nspawn.MariaDB: {"mariadb-dump", "mydumper"}, nspawn.MySQL: {"mysqldump", "mydumper"}, nspawn.PostgreSQL: {"pg_dump"},
 	}[w.engine.kind] {
-		w.dumpAndLoad(section)
+		w.dumpAndLoad(tool)
 	}
 }
 
-// dumpAndLoad dumps a database, drops it, and loads it again, as a section of docs/backups.md says.
-func (w *week) dumpAndLoad(section string) {
-	commands := manual.Blocks(w.t, "docs/backups.md", section, "sh", 2)
+// dumpAndLoad dumps a database, drops it, and loads it again, as docs/backups.md says for a tool.
+func (w *week) dumpAndLoad(tool string) {
+	commands := manual.DumpCommands(w.t, tool)
 	crm := w.engine
 	crm.shell = strings.Replace(crm.shell, " shop ", " crm ", 1)
 	pair := w.settled()
