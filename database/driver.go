@@ -14,8 +14,9 @@ import (
 // Driver controls the database server on this node. Every method may be repeated, and returns soon
 // after ctx ends, unless stopping half-way would do harm, as in a rewind or a shutdown.
 //
-// Every driver has a type for each of the seven parts, and embeds them. A method that a kind of server
-// doesn't need does nothing. Where the caller must then act differently, [Abilities] says so.
+// Every driver embeds a [Verifier], and a type of its own for each of the other six parts. A method that
+// a kind of server doesn't need does nothing. Where the caller must then act differently,
+// [Abilities] says so.
 // A step is a method that changes the server's role or data. The daemon runs one step at a time.
 // But commands such as db init and db leave run beside it, each with a driver of its own.
 //

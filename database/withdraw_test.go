@@ -28,7 +28,8 @@ func TestARebuildStopsTheStandbyOnlyWhenNothingDependsOnIt(t *testing.T) {
 				b.after(time.Second)
 				ended := make(chan error, 1)
 				go func() {
-					_ = b.rebuild(t.Context(), &copyOrigin{GroupState: b.view().GroupState()}, func(ctx context.Context) error {
+					began := &copyOrigin{GroupState: b.view().GroupState()}
+					_ = b.rebuild(t.Context(), began, func(ctx context.Context) error {
 						ended <- runner.AnnounceStop(ctx)
 						return errors.ErrUnsupported
 					})
@@ -50,7 +51,8 @@ func TestAPromotionEndsTheTransferOfARebuild(t *testing.T) {
 		b := newBench(t, 5*time.Second, replica, follows)
 		b.after(time.Second)
 		go func() {
-			_ = b.rebuild(t.Context(), &copyOrigin{GroupState: b.view().GroupState()}, func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() })
+			began := &copyOrigin{GroupState: b.view().GroupState()}
+			_ = b.rebuild(t.Context(), began, func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() })
 		}()
 		b.after(time.Second)
 		go func() { _ = b.Promote(t.Context(), 4) }()

@@ -76,7 +76,9 @@ func Compare(ctx context.Context, primary, replica Source, o Options) (Result, e
 	if _, err := c.catchUp(ctx); err != nil {
 		return Result{}, err
 	}
-	ours, theirs, err := readBoth(ctx, c, 0, func(ctx context.Context, s Source) (Catalog, error) { return s.List(ctx) })
+	ours, theirs, err := readBoth(ctx, c, 0, func(ctx context.Context, s Source) (Catalog, error) {
+		return s.List(ctx)
+	})
 	if err != nil {
 		return Result{}, err
 	}

@@ -38,7 +38,7 @@ const (
 	screeningRounds = 12
 )
 
-var errNoHeartbeat = errors.New("the primary commits no heartbeat, so a difference can't be told from a commit that waits")
+var errNoHeartbeat = errors.New("the primary commits no heartbeat, so a mismatch may only be a commit that waits")
 
 // trial is some subjects, such as pieces of tables, that are read until they match or provably differ.
 type trial struct {

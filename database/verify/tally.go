@@ -148,7 +148,8 @@ func (t *tally) takeLocked() (locked []*item) {
 
 func (t *tally) buildResult() Result {
 	r := Result{Objects: len(t.items)}
-	for _, it := range slices.SortedFunc(slices.Values(t.items), func(a, b *item) int { return a.Name.compare(b.Name) }) {
+	byName := func(a, b *item) int { return a.Name.compare(b.Name) }
+	for _, it := range slices.SortedFunc(slices.Values(t.items), byName) {
 		if r.Rows += it.rows; it.Name.Kind == KindTable {
 			r.Tables++
 		}

@@ -132,6 +132,8 @@ func (m *Machine) whyKeepData(copyID string) string {
 		return "the database is detached"
 	case m.mayBeOnlyCopy():
 		return "the replica may have the only complete copy"
+	case m.verification.Doubts().Bypass.Serial != 0:
+		return "the replica may have writes that are in no binary log"
 	case m.trust.findingsFile.readErr != nil:
 		return "the findings about the data can't be read (" + m.trust.findingsFile.readErr.Error() + ")"
 	case !g.Data.Trusts(g.Self, copyID) && !m.lostTrustByLoad() || m.server.Recovery != "":

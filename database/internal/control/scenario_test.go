@@ -41,6 +41,10 @@ import (
 //	report                from now on, also show what db1 reports as a replica
 //	promoted NAME...      end a promotion, after which commits wait for these followers
 //	restarting            the running restart stops the primary
+//	signals FIELDS        end a reading of the signals; the server's clock is the player's, and begins at 3600
+//	found FIELDS          the running comparison of the data proves a difference
+//	verified [ERROR]      end that comparison, also after it was told to stop; "locked" is such an error
+//	cursor TEXT           the background pass saves its place, after two seconds of work
 //	demote [planned]      begin a demotion, which "done demotion" ends
 //
 // Indented lines are the machine's answers. -rewrite writes them.
@@ -77,6 +81,7 @@ type player struct {
 
 	showsError, showsReport bool
 	notes                   map[string]Findings // by copy
+	comparing               comparing
 }
 
 func (p *player) play(line string) {
@@ -155,6 +160,8 @@ func (p *player) play(line string) {
 		p.roleLane = "demotion"
 		p.step(DemotionBegan{Planned: rest == "planned"})
 		p.step(UpkeepPaused{})
+	case "signals", "found", "verified", "cursor":
+		p.playVerification(verb, rest)
 	default:
 		p.t.Fatalf("unknown line %q", line)
 	}
@@ -250,7 +257,11 @@ func (p *player) playSecond() {
 	}
 	p.report("unsure", p.m.State().Unsure)
 	p.report("fault", p.m.Fault(p.now))
+	if p.m.MayDiffer {
+		p.playVerification("signals", "")
+	}
 	p.step(Decide{RoleLaneFree: p.roleLane == ""})
+	p.reportVerification()
 	if p.m.server.Started != "" { // a scenario that sets no Started is not about rehearsals
 		rehearsal := p.m.collectFacts(p.now).Rehearsal
 		p.report("rehearsal", cmp.Or(rehearsal.Failed, rehearsal.Pending))
@@ -290,7 +301,7 @@ func (p *player) endStepOrTask(words string) {
 		outcome = Outcome{errors.New(failure), causes[failure]}
 	}
 	if name == "rebuild" && !failed {
-		p.step(Rebuilt{Distrusts: p.ledger.Data.Distrusts})
+		p.step(Rebuilt{Distrusts: p.ledger.Data.Distrusts, Primary: p.ledger.Data.Primary, Doubts: p.db2.Doubts})
 	}
 	for step, known := range stepNames {
 		if known == name {
@@ -319,6 +330,8 @@ func (p *player) step(e Event) {
 			p.report("may acknowledge", strings.Join(names, " "))
 		case Rehearse:
 			p.print("-> upkeep: rehearse")
+		case Verify, StopVerify:
+			p.showComparison(a)
 		case MarkGap:
 			p.print(fmt.Sprint("-> upkeep: mark-gap ", a.Number))
 		case Demote:

@@ -76,7 +76,8 @@ func (m *Machine) WhyNotVerify() error {
 func (m *Machine) ReadsSignals() (token string, due bool) {
 	g, s := m.ledger, m.server
 	noteIsRead := s.Copy == "" || s.Copy == m.trust.findingsFile.copyID
-	return m.verification.Saved().Token, m.MayDiffer && s.Up && noteIsRead && g.Data.Primary != "" && !g.Data.IsDetached()
+	isManaged := g.Data.Primary != "" && !g.Data.IsDetached()
+	return m.verification.Saved().Token, m.MayDiffer && s.Up && noteIsRead && isManaged
 }
 
 func (e SignalsRead) apply(m *Machine, now time.Duration) {
