@@ -13,6 +13,7 @@ import (
 
 	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/internal/confine"
+	"github.com/solevip/solevip/database/internal/mysqlverify"
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/internal/trust"
 	"github.com/solevip/solevip/database/local"
@@ -80,6 +81,7 @@ type Host struct {
 	stalls  stalls
 	tables  runner.Cache[tableCount]
 	login   loginCheck
+	source  *mysqlverify.Source
 
 	accounts  *account.Store
 	accepting sync.Mutex // one change of the accounts at a time
@@ -110,11 +112,13 @@ func New(kind Kind, o *Options) (*Host, error) {
 	h := &Host{kind: kind, o: o, accounts: account.Open(o.Account, o.Data), own: map[string]local.Process{}}
 	h.kept, h.lanes, h.remotes.parked = newKept(h.logIn, h.exited), newLanes(), map[string]*link{}
 	h.Rebuilder, h.Trust = &Rebuilder{host: h}, trust.Open(o.Account, h.accounts, o.Data, o.Log)
+	h.source = h.newSource()
 	return h, nil
 }
 
 // Disconnect closes the connections. The server runs on.
 func (h *Host) Disconnect() {
+	h.source.Close()
 	h.stalls.lane.Close()
 	h.putBack(context.Background())
 	h.leavePlaces()
