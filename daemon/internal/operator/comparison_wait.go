@@ -16,8 +16,9 @@ import (
 
 const (
 	// A planned move waits up to comparisonTime for a comparison of its target's data, unless that
-	// stands still for stallTime. A dry run waits only for a short one.
-	comparisonTime, stallTime, dryComparisonTime = 10 * time.Minute, 30 * time.Second, 10 * time.Second
+	// stands still for stallTime, which outlasts the pause between two comparisons. A dry run waits only
+	// for a short one.
+	comparisonTime, stallTime, dryComparisonTime = 10 * time.Minute, time.Minute, 10 * time.Second
 	// comparisonAttempts is how often a primary may call a move off because it has found a new doubt.
 	comparisonAttempts = 3
 )

@@ -337,16 +337,17 @@ func (q *Moves) planWhenProved(ctx context.Context, req api.SwitchoverRequest) (
 		if side.ReplayBlocked != "" && !side.Applying {
 			limit = proofTime + proof.PauseTime
 		}
+		pause := 50 * time.Millisecond
 		if p.compared {
 			if why := comparison.whyGiveUp(side.Verification); why != "" {
 				return p, refusedForComparison(req, err, why)
 			}
-			began = time.Now() // any other proof has its full time afterwards
+			began, pause = time.Now(), 250*time.Millisecond // any other proof has its full time afterwards
 		}
 		if !p.unproved || time.Since(began) > limit {
 			return p, err
 		}
-		if !sleep.For(ctx, 50*time.Millisecond) {
+		if !sleep.For(ctx, pause) {
 			return p, err
 		}
 	}
