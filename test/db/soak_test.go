@@ -47,6 +47,9 @@ func TestSoak(t *testing.T) {
 			s.printf("seed %d; replay: %s", s.seed, s.replayCommand())
 			s.setUp(newBed(t, withDefaults{}, o))
 			defer s.printSummary()
+			if !s.isPostgreSQL() {
+				defer s.startComparing()()
+			}
 			s.run(interrupted)
 		})
 	}
@@ -96,6 +99,9 @@ type soak struct {
 	loaded     int            // the step of the last acknowledged bulk load
 
 	steps, faults, overlaps, moves, fences, rebuilds, checkedRows int
+
+	comparisons       comparisonCounts
+	churned, migrated int
 }
 
 func (s *soak) setUp(b *bed) {
@@ -143,6 +149,10 @@ func (s *soak) playStep(step soakStep) {
 	s.checkOutcome(after)
 	s.recordUsage(after)
 	s.must(s.usage.leaks())
+	if !s.isPostgreSQL() {
+		s.must(s.findLoggedDifference())
+		s.migrate(after.primary)
+	}
 	s.before = after
 	s.steps++
 	if step.fault {
@@ -208,6 +218,9 @@ func (s *soak) printSummary() {
 		s.result(), time.Since(s.began).Round(time.Second), s.steps, s.faults, s.steps-s.faults, s.overlaps)
 	s.printf("%d changes of primary, %d power-offs by solevip, %d rebuilds after a crash in a schema change", s.moves, s.fences, s.rebuilds)
 	s.printf("%d acknowledged rows were found on each of the %d servers", s.checkedRows, len(s.servers))
+	if !s.isPostgreSQL() {
+		s.printComparisons()
+	}
 	for _, node := range s.clusterNodes() {
 		s.printf("%s: %s", node, s.usage.summary(node))
 	}
