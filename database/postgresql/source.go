@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/database/postgresql/internal/versions"
 	"github.com/solevip/solevip/database/verify"
 )
 
@@ -13,4 +14,6 @@ func (*Server) Signals(context.Context, string) (dbstate.Signals, error) {
 }
 
 // Source implements [database.Verifier].
-func (*Server) Source() verify.Source { return nil }
+func (s *Server) Source() verify.Source {
+	return versions.Source{Server: s.pg.endpoint(), Heartbeat: heartbeatRow}
+}
