@@ -27,6 +27,7 @@ func TestContract(t *testing.T) {
 			"Follow replicates, and may be repeated",
 			"EnableSync fails while the standby is far behind",
 			"UndoDemote undoes Demote",
+			"a comparison finds a missing row, and nothing else",
 			"a frozen primary blocks neither Check, CatchUp nor Demote",
 			"Demote acknowledges no waiting commit",
 			"a primary that restarts keeps its commits",

@@ -26,6 +26,7 @@ func TestContract(t *testing.T) {
 		Lab: []string{
 			"Follow replicates, and may be repeated",
 			"EnableSync lets no other replica end a commit",
+			"a comparison finds a missing row, and nothing else",
 		},
 	})
 }

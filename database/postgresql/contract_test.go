@@ -32,6 +32,7 @@ func TestContract(t *testing.T) {
 		},
 		Lab: []string{
 			"Promote can make commits wait for a replica",
+			"a comparison finds a missing row, and nothing else",
 			"CatchUp applies what was received before a restart",
 			"a former primary rejoins with every acknowledged row",
 			"Detach leaves a primary and an asynchronous replica",
