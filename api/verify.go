@@ -11,6 +11,8 @@ import (
 type Verification struct {
 	// EqualAt is when the last comparison of everything began that found it equal, in RFC 3339.
 	EqualAt string `json:"equal_at,omitempty"`
+	// Differs says that a later one has proved a difference.
+	Differs bool `json:"differs,omitempty"`
 	// Running says that the daemon is comparing, and Percent how far it has come.
 	Running bool `json:"running,omitempty"`
 	Percent int  `json:"percent,omitempty"`

@@ -2,6 +2,7 @@ package dbstatus
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/solevip/solevip/api"
@@ -14,17 +15,22 @@ func Comparisons(g api.Group) (lines []string) {
 		if v == nil {
 			continue
 		}
-		line := "data on " + n.Node + ": not found equal to the primary's yet"
+		var parts []string
+		if v.Differs {
+			parts = append(parts, "different from the primary's")
+		}
 		if at, err := time.Parse(time.RFC3339, v.EqualAt); err == nil {
-			line = "data on " + n.Node + ": last found equal at " + at.Local().Format(time.DateTime+" MST")
+			parts = append(parts, "last found equal at "+at.Local().Format(time.DateTime+" MST"))
+		} else if !v.Differs {
+			parts = append(parts, "not fully compared with the primary's yet")
 		}
 		if v.Running {
-			line += fmt.Sprintf("; comparing, %d%% done", v.Percent)
+			parts = append(parts, fmt.Sprintf("comparing, %d%% done", v.Percent))
 		}
 		if v.Failed != "" {
-			line += "; the last comparison did not finish: " + v.Failed
+			parts = append(parts, "the last comparison did not finish: "+v.Failed)
 		}
-		lines = append(lines, line)
+		lines = append(lines, "data on "+n.Node+": "+strings.Join(parts, "; "))
 	}
 	return lines
 }

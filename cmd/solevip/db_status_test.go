@@ -162,8 +162,12 @@ func TestDBStatusSaysWhenEachReplicaWasFoundEqual(t *testing.T) {
 	}
 	g.Database.Nodes[2].Verification = &api.Verification{Failed: "no route"}
 	want := "  data on db2: last found equal at 2027-01-08 04:10:52 " + at.Format("MST") + "; comparing, 37% done\n" +
-		"  data on db3: not found equal to the primary's yet; the last comparison did not finish: no route\n"
+		"  data on db3: not fully compared with the primary's yet; the last comparison did not finish: no route\n"
 	if got := dbStatusOn("db1", g); !strings.Contains(got, want) {
+		t.Errorf("got:\n%s", got)
+	}
+	g.Database.Nodes[2].Verification = &api.Verification{Differs: true}
+	if got := dbStatusOn("db1", g); !strings.Contains(got, "  data on db3: different from the primary's\n") {
 		t.Errorf("got:\n%s", got)
 	}
 }

@@ -20,6 +20,8 @@ clients may keep writing. Run it as root on any member; Ctrl-C ends it on all no
 A replica that differs can't take over until it is rebuilt, or found equal. PostgreSQL's replicas are
 physical copies, so there verify checks only what can still differ, such as the versions of collations.
 
+A PATTERN is SCHEMA.TABLE or SCHEMA, in which * stands for any text.
+
   solevip db verify orders
   solevip db verify orders --table shop.invoices --table 'shop.log_*'
 
@@ -30,8 +32,7 @@ func newDBVerify() *cobra.Command {
 		Use: "verify GROUP", Short: "compare every replica's data with the primary's", Long: verifyUsage,
 		Args: cli.Exactly("GROUP"),
 	}
-	tables := c.Flags().StringArray("table", nil,
-		"compare only the tables that match this `PATTERN`: SCHEMA.TABLE or SCHEMA, with * for any text (repeatable)")
+	tables := c.Flags().StringArray("table", nil, "compare only the tables that match a `PATTERN` (repeatable)")
 	cli.CompleteFlag(c, "table", func(*cobra.Command) []string { return nil })
 	f := addClientFlags(c)
 	c.RunE = func(c *cobra.Command, args []string) error {

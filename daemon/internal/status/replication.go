@@ -6,8 +6,8 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
-	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/proof"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // addReplication adds each member's address, role, state, position, lag and comparisons.
@@ -22,7 +22,7 @@ func addReplication(cl *snapshot.Cluster, g *snapshot.Group, d *api.Database) {
 		n.Address, n.Role = g.Config.Servers[n.Node], d.RoleOf(*n)
 		n.State = serverState(*n, s, current(s), d.Primary)
 		if n.Node != d.Primary && d.DetachedBy == "" {
-			n.Verification = verificationStatus(s.Verification, current(s))
+			n.Verification = verificationStatus(s, current(s))
 		}
 		r := s.Replication
 		if r == nil || !current(s) {
@@ -38,12 +38,13 @@ func addReplication(cl *snapshot.Cluster, g *snapshot.Group, d *api.Database) {
 	}
 }
 
-// verificationStatus keeps only the time of the last equal comparison from a report that is stale.
-func verificationStatus(v dbstate.Verification, current bool) *api.Verification {
+// verificationStatus keeps only the results from a report that is stale.
+func verificationStatus(side proof.Side, current bool) *api.Verification {
+	v := side.Verification
 	if !v.Able {
 		return nil
 	}
-	s := &api.Verification{EqualAt: wallTime(v.EqualAt * 1000)}
+	s := &api.Verification{EqualAt: wallTime(v.EqualAt * 1000), Differs: side.BreaksCode == problem.DataDiffer}
 	if current {
 		s.Running, s.Percent, s.Failed = v.Running, v.Percent, v.Failed
 	}

@@ -13,13 +13,16 @@ import (
 // pipeInterval is the time between two lines of progress, unless they go to a terminal.
 const pipeInterval = 30 * time.Second
 
+// startTime is how long the first of those lines waits for the list of objects.
+const startTime = 5 * time.Second
+
 // Meter shows the progress: a terminal gets one line that changes, and anything else rare lines.
 type Meter struct {
 	To io.Writer
 	// Width is that of the terminal in columns, or 0 if To is none.
 	Width int
 
-	shownAt time.Time
+	began, shownAt time.Time
 }
 
 // eraseLine moves the cursor to the start of the line, and clears that.
@@ -28,8 +31,16 @@ const eraseLine = "\r\x1b[K"
 // Show takes the newest progress of all replicas.
 func (m *Meter) Show(all []api.VerifyProgress) {
 	var parts []string
+	started := false
 	for _, p := range all {
 		parts = append(parts, p.Node+" "+describeProgress(p, len(all) == 1))
+		started = started || p.TotalObjects > 0
+	}
+	if m.began.IsZero() {
+		m.began = time.Now()
+	}
+	if m.Width == 0 && !started && time.Since(m.began) < startTime {
+		return // the next line would be long in coming, so this one should have numbers
 	}
 	m.ShowLine("comparing " + strings.Join(parts, ", "))
 }
@@ -59,8 +70,10 @@ func describeProgress(p api.VerifyProgress, detailed bool) string {
 	switch {
 	case p.Done:
 		return "(ended)"
-	case p.TotalObjects == 0:
+	case p.TotalObjects == 0 && !detailed:
 		return "(starting)"
+	case p.TotalObjects == 0:
+		return "(catching up, and listing the objects)"
 	case !detailed:
 		return fmt.Sprintf("%d%%", p.Percent)
 	}

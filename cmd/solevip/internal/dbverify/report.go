@@ -78,14 +78,20 @@ func details(primary string, c api.Comparison) (lines []string) {
 	if c.Error != "" {
 		return append(lines, c.Error)
 	}
-	took := (time.Duration(c.TookMS) * time.Millisecond).Round(100 * time.Millisecond)
+	took := time.Duration(max(c.TookMS, 1)) * time.Millisecond
+	if took > time.Second {
+		took = took.Round(100 * time.Millisecond)
+	}
 	if c.Physical {
 		return append(lines,
 			"rows are not compared: a replica is a physical copy, which replays every change to the files",
 			fmt.Sprintf("checked %s, such as the versions of collations, in %v", count(c.Objects, "object"), took))
 	}
-	lines = append(lines, fmt.Sprintf("compared %s with %s, and %s, in %v",
-		count(c.Tables, "table"), count(c.Rows, "row"), count(c.Objects-c.Tables, "other object"), took))
+	compared := count(c.Tables, "table") + " with " + count(c.Rows, "row")
+	if others := c.Objects - c.Tables; others > 0 {
+		compared += ", and " + count(others, "other object") + ","
+	}
+	lines = append(lines, fmt.Sprintf("compared %s in %v", compared, took))
 	if c.VersionsDiffer {
 		lines = append(lines, "the servers have different major versions, so only rows and names were compared")
 	}
