@@ -30,6 +30,8 @@ func (q *Databases) Verify(
 	if err != nil {
 		return none, err
 	}
+	ctx, release := endWithDaemon(ctx, q)
+	defer release()
 	a := api.VerifyAnswer{Group: req.Group, Primary: primary, Tables: req.Tables}
 	a.Replicas = compareAll(replicas, progress, func(node string, report func(verify.Progress)) (verify.Result, error) {
 		request := verify.Request{Tables: req.Tables}
@@ -53,7 +55,26 @@ func (q *Databases) VerifyReplica(
 	if err != nil {
 		return verify.Result{}, err
 	}
+	ctx, release := endWithDaemon(ctx, q)
+	defer release()
 	return keeper.Verify(ctx, r, progress)
+}
+
+// endWithDaemon returns a context that also ends with the daemon. A reload would otherwise wait for the
+// request, and that time comes out of the lease.
+func endWithDaemon(ctx context.Context, q *Databases) (_ context.Context, release func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		select {
+		case <-q.Client.Done():
+			cancel(&api.Error{
+				What: "solevip on " + q.Self + " was stopped or reloaded during the comparison", Hint: "try again",
+			})
+		case <-ctx.Done():
+		}
+	})
+	return ctx, func() { cancel(nil); watcher.Wait() }
 }
 
 // planVerify returns the servers to compare. g is nil for an unknown group.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/ledger"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/snapshot/snapshottest"
 	"github.com/solevip/solevip/database"
@@ -20,19 +21,20 @@ import (
 type compareFunc = func(context.Context, string, verify.Request, func(verify.Progress)) (verify.Result, error)
 
 // onThePrimary serves requests on db1, whose replicas db2 and db3 are compared by a function.
-func onThePrimary(compare compareFunc) (*Databases, *snapshot.Snapshot) {
+func onThePrimary(daemon context.Context, compare compareFunc) (*Databases, *snapshot.Snapshot) {
 	snap := snapshottest.New(arbiter.Group{Epoch: 1, Data: arbiter.Data{Primary: "db1", Epoch: 1}})
 	servers := map[string]Server{"db": {Keeper: &database.Keeper{}, VerifyOn: compare}}
-	return &Databases{Self: "db1", Loop: fixedLoop{snap: snap}, Servers: servers}, snap
+	client := ledger.NewClient(daemon, nil, time.Minute, nil, nil)
+	return &Databases{Self: "db1", Loop: fixedLoop{snap: snap}, Servers: servers, Client: client}, snap
 }
 
 func ignoreProgress([]api.VerifyProgress) {}
 
 func TestReplicasAreComparedSideBySide(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q, _ := onThePrimary(func(_ context.Context, node string, r verify.Request, p func(verify.Progress)) (
-			verify.Result, error,
-		) {
+		q, _ := onThePrimary(t.Context(), func(
+			_ context.Context, node string, r verify.Request, p func(verify.Progress),
+		) (verify.Result, error) {
 			p(verify.Progress{Objects: 1, TotalObjects: 2})
 			time.Sleep(map[string]time.Duration{"db2": time.Minute, "db3": time.Hour}[node])
 			return verify.Result{Tables: len(r.Tables)}, nil
@@ -67,9 +69,9 @@ func TestOnlyACompleteComparisonIsCalledEqual(t *testing.T) {
 		"one differs, and one is down":  {db2: differs, failure: down, want: api.VerifyDifferent},
 		"one differs before it is down": {db3: differs, failure: down, want: api.VerifyDifferent},
 	} {
-		q, _ := onThePrimary(func(_ context.Context, node string, _ verify.Request, _ func(verify.Progress)) (
-			verify.Result, error,
-		) {
+		q, _ := onThePrimary(t.Context(), func(
+			_ context.Context, node string, _ verify.Request, _ func(verify.Progress),
+		) (verify.Result, error) {
 			if node == "db2" {
 				return row.db2, nil
 			}
@@ -84,9 +86,9 @@ func TestOnlyACompleteComparisonIsCalledEqual(t *testing.T) {
 func TestAnInterruptedComparisonEndsOnEveryReplica(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ended := make(chan string, 2)
-		q, _ := onThePrimary(func(ctx context.Context, node string, _ verify.Request, _ func(verify.Progress)) (
-			verify.Result, error,
-		) {
+		q, _ := onThePrimary(t.Context(), func(
+			ctx context.Context, node string, _ verify.Request, _ func(verify.Progress),
+		) (verify.Result, error) {
 			<-ctx.Done()
 			ended <- node
 			return verify.Result{}, ctx.Err()
@@ -95,6 +97,22 @@ func TestAnInterruptedComparisonEndsOnEveryReplica(t *testing.T) {
 		_, err := q.Verify(ctx, api.VerifyRequest{Group: "db"}, func([]api.VerifyProgress) { cancel() })
 		if !errors.Is(err, context.Canceled) || len(ended) != 2 {
 			t.Errorf("%d have ended: %v", len(ended), err)
+		}
+	})
+}
+
+func TestAComparisonDoesNotDelayAReload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		daemon, stop := context.WithCancel(t.Context())
+		q, _ := onThePrimary(daemon, func(
+			ctx context.Context, _ string, _ verify.Request, _ func(verify.Progress),
+		) (verify.Result, error) {
+			<-ctx.Done()
+			return verify.Result{}, ctx.Err()
+		})
+		_, err := q.Verify(t.Context(), api.VerifyRequest{Group: "db"}, func([]api.VerifyProgress) { stop() })
+		if err == nil || !strings.Contains(err.Error(), "db1 was stopped or reloaded") {
+			t.Errorf("got %v", err)
 		}
 	})
 }
@@ -117,9 +135,9 @@ func TestAComparisonIsRefusedWithTheNextStep(t *testing.T) {
 			s.Group("db").Config.Members = slices.Clone(s.Group("db").Config.Members[:1])
 		},
 	} {
-		q, snap := onThePrimary(func(context.Context, string, verify.Request, func(verify.Progress)) (
-			verify.Result, error,
-		) {
+		q, snap := onThePrimary(t.Context(), func(
+			context.Context, string, verify.Request, func(verify.Progress),
+		) (verify.Result, error) {
 			return verify.Result{}, nil
 		})
 		change(q, snap)
