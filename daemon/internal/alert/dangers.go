@@ -134,7 +134,9 @@ func databaseDangers(cl *snapshot.Cluster, g *snapshot.Group, r database.Report,
 	}
 	kind := databaseKind
 	var warnings []string
+	differs := false // then the primary may be the damaged one, whichever replica has noticed it
 	for _, p := range status.DatabaseWarnings(cl, g, r) {
+		differs = differs || p.Code == problem.DataDiffer
 		if p.Code == problem.DurabilityWaived { // somebody has chosen that, so the status is enough
 			continue
 		}
@@ -156,7 +158,7 @@ func databaseDangers(cl *snapshot.Cluster, g *snapshot.Group, r database.Report,
 		kind = unprovedKind
 	case !r.Source.IsValid() && r.Failed == "" && r.Errant == nil && in.Data.Primary != cl.Self && in.Data.Standby != cl.Self:
 		kind = unprovedKind // nobody depends on it, and its first attempt to follow shows what it lacks
-	case len(warnings) > 0 && status.FurtherReplica(cl, g, r):
+	case len(warnings) > 0 && !differs && status.FurtherReplica(cl, g, r):
 		kind = replicaKind
 	}
 	if kind != databaseKind && len(warnings) == 0 {
