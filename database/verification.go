@@ -101,7 +101,7 @@ func (k *Keeper) compare(ctx context.Context, job verification.Job, o verify.Opt
 	o.Found = func(d verify.Difference) {
 		if !d.Local && k.send(control.DifferenceProved{Job: job, Difference: dated(d)}) == (control.LogFailure{}) {
 			k.o.Log.Warn("this replica's data differ from the primary's, so it can't take over",
-				"object", d.Name.String(),
+				"code", problem.DataDiffer, "object", d.Name.String(),
 				"next", "to list the differences: "+problem.Solevip("db", "verify", k.o.Group))
 		}
 	}
