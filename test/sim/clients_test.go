@@ -32,6 +32,7 @@ type Data struct {
 	record         arbiter.Group             // as the ledger has it
 	losses
 	succession
+	causes
 	tended bool // an operator does what the status asks for
 }
 
@@ -40,6 +41,7 @@ const clients = 4
 
 func newData(w *World, group string) *Data {
 	d := &Data{w: w, group: group, heartbeats: map[int]dbstate.Heartbeat{}, losses: newLosses()}
+	d.alters = map[int]int{}
 	for _, n := range w.nodes {
 		d.servers = append(d.servers, &Server{n: n, data: d, disk: disk{copy: d.newCopy()}})
 	}
@@ -144,6 +146,7 @@ func (d *Data) becameWritable(s *Server) {
 	if lacks := d.lost(s.disk); len(lacks) > 0 {
 		d.w.fail("G7", "%s accepts writes to %s and lacks write %d, which was acknowledged", s.n.name, d.group, lacks[0])
 	}
+	s.judgePromotion()
 	d.promoted = s
 	d.w.audit.Excused += len(d.keepOnly(s))
 }

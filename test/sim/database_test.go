@@ -21,6 +21,7 @@ type statements struct {
 	p *Process
 	s *Server
 
+	signalReader
 	proofs  int
 	nominee string // from the start of its proof until the ledger names it
 }
@@ -103,7 +104,9 @@ func (d *statements) until(ctx context.Context, what string, do func() (bool, er
 	})
 }
 
-func (*statements) Abilities() database.Abilities { return database.Abilities{Swaps: true} }
+func (d *statements) Abilities() database.Abilities {
+	return database.Abilities{Swaps: true, MayDiffer: d.p.mayDiffer()}
+}
 
 // Progress and Backlog work only where replies are held: see [holding]. That keeps other worlds quick.
 func (*statements) Progress(context.Context) (database.Progress, error) {

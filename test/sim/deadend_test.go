@@ -57,6 +57,8 @@ func (s *Server) judgeRebuild() {
 		w.fail("kept", "the data of %s were restored, and are rebuilt automatically", name)
 	case s.ownTables > 0:
 		w.fail("kept", "%s has the only copy of a table, and is rebuilt automatically", name)
+	case s.whyKeepRows() != "":
+		w.fail("kept", "%s is rebuilt automatically, and %s", name, s.whyKeepRows())
 	case s.hasOld:
 		w.fail("kept", "%s is rebuilt automatically while the old data of the last time are kept", name)
 	case slices.ContainsFunc(s.data.servers, func(o *Server) bool { return o != s && o.copying }):

@@ -27,6 +27,9 @@ type disk struct {
 	tables   int   // created without being logged
 	skipped  []int // in the log, and not in the tables
 
+	contents
+	placedAt, alteredAt int64 // when these files came here, and users was last altered, by the server's clock
+
 	findings []byte // the keeper's note
 }
 
@@ -42,6 +45,7 @@ func (d *statements) ReadNote(ctx context.Context) ([]byte, error) {
 func (d *statements) WriteNote(ctx context.Context, text []byte) error {
 	return d.p.wait(ctx, "database", d.s.data.group+" write note", func(answer func()) {
 		d.s.findings = text
+		d.s.markNoted(text)
 		answer()
 	})
 }
@@ -55,7 +59,7 @@ func (d *Data) newCopy() string {
 // backup is the data as clients see them now.
 func (k disk) backup() disk {
 	k.log, k.unlogged, k.skipped = slices.Clip(k.log[:k.ended]), slices.Clip(k.unlogged), slices.Clip(k.skipped)
-	k.received = nil
+	k.received, k.contents = nil, k.clipped()
 	return k
 }
 
@@ -104,16 +108,18 @@ type courier struct{ p *Process }
 type parcel struct {
 	Log, Unlogged, Skipped []int
 	Tables                 int
+	Contents               contents
 	Lacks                  []int // the acknowledged writes that its source lacked
 }
 
 func (s *Server) pack() ([]byte, error) {
 	k := s.backup()
-	return json.Marshal(parcel{k.log, k.unlogged, k.skipped, k.tables, s.data.lacking(s.disk)})
+	return json.Marshal(parcel{k.log, k.unlogged, k.skipped, k.tables, k.contents, s.data.lacking(s.disk)})
 }
 
 func (p *parcel) disk() disk {
-	return disk{log: p.Log, ended: len(p.Log), unlogged: p.Unlogged, skipped: p.Skipped, tables: p.Tables}
+	return disk{log: p.Log, ended: len(p.Log), unlogged: p.Unlogged, skipped: p.Skipped, tables: p.Tables,
+		contents: p.Contents}
 }
 
 func (c *courier) GetOrigin(context.Context, string, string, any) error { return errors.ErrUnsupported }
@@ -164,7 +170,7 @@ func (d *statements) Replace(ctx context.Context, from io.Reader) error {
 			s.die("gets a new copy")
 			s.starts++
 			s.disk, s.copy = sent.disk(), s.data.newCopy()
-			s.unlisted = w.now
+			s.unlisted, s.placedAt = w.now, s.clock().Unix()
 			s.noteRebuilt()
 			s.begin(true)
 			done(nil)

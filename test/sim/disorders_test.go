@@ -7,8 +7,8 @@ func (d *Data) sowFaults() {
 	w := d.w
 	upTo := func(limit time.Duration) time.Duration { return time.Duration(w.writes.Int64N(int64(limit))) }
 	faults := 4 + w.writes.IntN(16)
-	if w.plan.Blunders || w.plan.Ails || w.plan.Replacements > 0 || w.plan.Unfenced { // they need a pair to spoil
-		faults /= 4
+	if w.plan.Blunders || w.plan.Ails || w.plan.Replacements > 0 || w.plan.Unfenced || w.plan.Differences > 0 {
+		faults /= 4 // they need a pair to spoil
 	}
 	for range faults {
 		s, long := d.servers[w.writes.IntN(w.plan.Members)], 100*time.Millisecond+upTo(12*time.Second)
@@ -20,6 +20,7 @@ func (d *Data) sowFaults() {
 	}
 	d.sowReplacements()
 	d.sowDeposals()
+	d.sowDifferences()
 	if w.plan.Blunders {
 		for range 2 + w.writes.IntN(5) {
 			kind, long := blunderKind(w.writes.IntN(int(blunderKinds))), 100*time.Millisecond+upTo(10*time.Second)

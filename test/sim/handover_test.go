@@ -54,6 +54,9 @@ func (d *statements) Drain(ctx context.Context) error {
 			s.drainFails = false
 			return errDown
 		}
+		if s.onDrain != nil {
+			s.onDrain()
+		}
 		refusable := s.writable && !d.p.stopping && !d.Stopped().Ordered
 		if refusable && standby != nil && standby.blocked != 0 && standby.blocked < checked && w.now < standby.stuck {
 			w.fail("planned move", "%s closes its server, and the applier of %s has been blocked for %v", s.n.name, standby.n.name, w.now-standby.blocked)
@@ -63,7 +66,10 @@ func (d *statements) Drain(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return d.readOnly(ctx, "drain")
+	if err = d.readOnly(ctx, "drain"); err == nil {
+		d.p.tell("drained", func() { d.s.noteDrained(d.p) })
+	}
+	return err
 }
 
 var handOverStories = []story{

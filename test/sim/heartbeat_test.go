@@ -56,18 +56,20 @@ func (d *statements) CommitHeartbeat(ctx context.Context, h dbstate.Heartbeat) (
 
 func (d *statements) LastHeartbeat(ctx context.Context) (dbstate.Heartbeat, error) {
 	var row dbstate.Heartbeat
-	err := d.now(ctx, "read heartbeat", func() error {
-		for _, id := range slices.Backward(d.s.log[:d.s.ended]) {
-			if row = d.s.data.heartbeats[id]; row.Number != 0 {
-				break
-			}
-		}
-		return nil
-	})
-	if err != nil {
+	if err := d.now(ctx, "read heartbeat", func() error { row = d.s.lastHeartbeat(); return nil }); err != nil {
 		return dbstate.Heartbeat{}, err
 	}
 	return row, nil
+}
+
+// lastHeartbeat is the one that clients see.
+func (s *Server) lastHeartbeat() dbstate.Heartbeat {
+	for _, id := range slices.Backward(s.log[:s.ended]) {
+		if s.data.isHeartbeat(id) {
+			return s.data.heartbeats[id]
+		}
+	}
+	return dbstate.Heartbeat{}
 }
 
 func (d *statements) HasReceived(ctx context.Context, position string) (bool, error) {

@@ -59,6 +59,8 @@ type Count struct {
 
 	Replaced, MovedToThird int // standbys, and switchovers that had to replace one
 
+	Summed, Differed int // requests for checksums, and differences that a daemon proved
+
 	Deposed int // primaries that were cleared without a power fence
 	Held    int // permits of holders that would have stopped without promises
 	Refused int // writes to a group's address that failed

@@ -100,6 +100,8 @@ type Plan struct {
 
 	RebuildsOnMissingLog bool
 
+	Differences int // how often servers come to differ at the same place in the log, or seem to
+
 	Preempt      bool // groups return to their preferred members, and have a check with a weight
 	PreemptDelay time.Duration
 }

@@ -222,6 +222,9 @@ func (p *Process) group(i int, name string) daemon.Group {
 		g.Database = &daemon.Database{Server: &statements{p: p, s: s}, AloneAfter: w.plan.aloneAfter(),
 			Never: w.plan.Never, CloseWithin: w.plan.demoteWithin()}
 		g.Database.RebuildOnMissingLog = w.plan.RebuildsOnMissingLog
+		if p.mayDiffer() {
+			g.Database.Remote, g.Database.BackgroundVerify = (&statements{p: p, s: s}).remoteTables, true
+		}
 		g.Database.Admission = admission{p, name}
 		if w.plan.TimeOuts {
 			holdAnswers(g.Database)

@@ -224,6 +224,7 @@ func (d *Data) agreed(c arbiter.Command, after arbiter.Record) {
 	}
 	d.noteReplacement(c)
 	d.judgeComparison(c)
+	d.judgeDifferences(c)
 	switch c := c.(type) {
 	case arbiter.AcceptLoss:
 		d.w.audit.LossAccepted++

@@ -32,6 +32,10 @@ func (s *Server) repair(primary *Server) {
 	switch self := s.says(s.n.name); {
 	case s.status.Server.Errant != "":
 		s.rebuild()
+	case s.known == s.copy:
+		if s.n.w.now > s.knownSince+4*hesitation { // solevip may rebuild it
+			s.rebuild()
+		}
 	case !self.Untrusted || !self.Up:
 	case s.n.w.writes.IntN(2) == 0 && s.equals(primary):
 		s.command("db init --keep-data", func(ctx context.Context, p *Process, group string) error {
@@ -44,7 +48,8 @@ func (s *Server) repair(primary *Server) {
 
 // equals reports whether two servers have the same tables when they have applied the same log.
 func (s *Server) equals(o *Server) bool {
-	return len(s.blunders)+len(o.blunders) == 0 && slices.Equal(s.skipped, o.skipped) && slices.Equal(s.unlogged, o.unlogged)
+	return len(s.blunders)+len(o.blunders) == 0 && slices.Equal(s.unlogged, o.unlogged) &&
+		len(s.differingTables(o)) == 0
 }
 
 // best is the server that lacks the fewest acknowledged writes.

@@ -64,6 +64,8 @@ type Server struct {
 	deposal
 	deadEnds
 	slotted
+	statistics
+	compared
 }
 
 // commit is a write that a client waits for.
@@ -152,7 +154,7 @@ func (s *Server) die(why string) {
 		c.answer(false)
 	}
 	s.commits, s.source, s.doubted = nil, nil, 0
-	s.upkeep = upkeep{}
+	s.upkeep, s.statistics = upkeep{}, statistics{}
 }
 
 // write is a client's. An answer may come much later, or never.
@@ -170,6 +172,7 @@ func (s *Server) append(id int, answer func(ok bool)) {
 		answer(true)
 		return
 	}
+	s.execute(id)
 	s.log = append(s.log, id)
 	s.foreignReplicaAnswers()
 	for _, r := range s.replicas() {
@@ -302,6 +305,7 @@ func (s *Server) apply(session, runCount int) {
 
 func (s *Server) applyAll() {
 	s.filter(s.received)
+	s.execute(s.received...)
 	s.log = append(s.log, s.received...)
 	s.received, s.ended = nil, len(s.log)
 }

@@ -100,6 +100,7 @@ var kinds = []kind{
 		withServices(p)
 		withFailback(p)
 	}},
+	{"databases that differ", arbiter.ProtectFence, withDifferences},
 }
 
 // changes is a world in which files, releases and run directories are not the same everywhere.
@@ -142,6 +143,8 @@ func (k kind) idle(c Count) bool {
 	switch {
 	case k.plan(0).Preempt:
 		return c.Failbacks == 0
+	case k.plan(0).Differences > 0:
+		return c.Differed == 0 || c.Rebuilt == 0 || c.TakenOver == 0
 	case k.plan(0).Unfenced:
 		return c.Deposed == 0
 	case k.plan(0).Absences > 0 && c.Held == 0:
@@ -277,6 +280,7 @@ func (c *Count) add(o Count) {
 	c.Refused, c.Replaced, c.MovedToThird = c.Refused+o.Refused, c.Replaced+o.Replaced, c.MovedToThird+o.MovedToThird
 	c.Promised, c.Blunders, c.Excused = c.Promised+o.Promised, c.Blunders+o.Blunders, c.Excused+o.Excused
 	c.Rebuilt, c.Rewound, c.LossAccepted = c.Rebuilt+o.Rebuilt, c.Rewound+o.Rewound, c.LossAccepted+o.LossAccepted
+	c.Summed, c.Differed = c.Summed+o.Summed, c.Differed+o.Differed
 	c.Deposed, c.Failbacks = c.Deposed+o.Deposed, c.Failbacks+o.Failbacks
 	c.Unfenced, c.Maintained, c.Moved = c.Unfenced+o.Unfenced, c.Maintained+o.Maintained, c.Moved+o.Moved
 }

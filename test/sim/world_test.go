@@ -37,6 +37,7 @@ type World struct {
 	dogs     *rand.Rand // what watchdogs do, apart, so that histories without them stay as they were
 	writes   *rand.Rand // what databases and their clients do, apart, too
 	peers    *rand.Rand // what becomes of requests and promises, apart, too
+	reads    *rand.Rand // what comparisons read, and the differences that they look for, apart, too
 	data     []*Data    // the databases behind groups
 	queue    queue
 	ledger   *Ledger
@@ -92,7 +93,7 @@ func newWorld(p Plan, dir string, trace func(string)) *World {
 		plan: p, listing: p.Listing, began: time.Now(), dir: dir, trace: trace, poke: make(chan struct{}, 1),
 		segments: map[string]*Segment{}, machines: map[machineBoot]*Node{},
 		rng: rand.New(rand.NewPCG(p.Seed, 2)), dogs: rand.New(rand.NewPCG(p.Seed, 3)), writes: rand.New(rand.NewPCG(p.Seed, 4)),
-		peers: rand.New(rand.NewPCG(p.Seed, 6)), short: p.Newcomer,
+		peers: rand.New(rand.NewPCG(p.Seed, 6)), reads: rand.New(rand.NewPCG(p.Seed, 97)), short: p.Newcomer,
 	}
 	w.audit = newAudit(w)
 	w.ledger = newLedger(w)
@@ -140,6 +141,7 @@ func (w *World) storm() {
 	}
 	w.finishEditsAfterRest()
 	w.failBackAfterRest()
+	w.settleDifferences()
 	w.audit.recovered()
 	resets, calls := w.audit.Resets, w.audit.itemCalls
 	w.runTo(w.now + quiet)
