@@ -11,6 +11,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/database/verify"
 	"github.com/solevip/solevip/test/kit/contract"
 )
 
@@ -48,6 +49,14 @@ var flaws = []flaw{
 		after: func(s *Server) { s.skipped = slices.Clone(s.log[len(s.log)/2:]) }},
 	{name: "a rehearsal switches the wait off", promise: "a rehearsal", method: "Rehearse",
 		after: func(s *Server) { s.waits = false }},
+	{name: "Await accepts the relay log", promise: "a comparison", method: "Await", skips: true},
+	{name: "Sum counts no row", promise: "a comparison", method: "Sum", skips: true},
+	{name: "a replica's sums leave a row out", promise: "a comparison", method: "Sum",
+		before: func(s *Server) {
+			if !s.writable && len(s.Changes) == 0 {
+				s.damage(archiveTable)
+			}
+		}},
 	{name: "Kill does nothing", promise: "Kill", method: "Kill", skips: true},
 	{name: "AwaitExit doesn't wait", promise: "Kill", method: "AwaitExit", skips: true},
 	{name: "AwaitExit succeeds without a server", promise: "Kill", method: "AwaitExit", hides: true},
@@ -236,4 +245,23 @@ type flawedWatch struct {
 
 func (w flawedWatch) AwaitApplied(ctx context.Context) error {
 	return w.f.do("AwaitApplied", func() error { return w.StandbyWatch.AwaitApplied(ctx) })
+}
+
+func (f flawed) Source() verify.Source { return flawedSource{f.statements.Source(), f} }
+
+type flawedSource struct {
+	verify.Source
+	f flawed
+}
+
+func (s flawedSource) Await(ctx context.Context, position string) (bool, error) {
+	applied := true
+	err := s.f.do("Await", func() (err error) { applied, err = s.Source.Await(ctx, position); return err })
+	return applied, err
+}
+
+func (s flawedSource) Sum(ctx context.Context, pieces []verify.Piece) ([]verify.Sums, error) {
+	sums := make([]verify.Sums, len(pieces))
+	err := s.f.do("Sum", func() (err error) { sums, err = s.Source.Sum(ctx, pieces); return err })
+	return sums, err
 }

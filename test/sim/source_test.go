@@ -71,6 +71,9 @@ func (w *World) readTime() time.Duration {
 
 const schema = "shop"
 
+// collation is all that can differ between servers that rewind, whose copies are physical.
+var collation = verify.Name{Kind: verify.KindCollation, Name: "default"}
+
 func tableNamed(name string) verify.Name {
 	return verify.Name{Kind: verify.KindTable, Schema: schema, Name: name}
 }
@@ -96,7 +99,11 @@ func (s *Server) times(table string) verify.Times {
 
 func (r tableReader) List(ctx context.Context) (verify.Catalog, error) {
 	return query(ctx, r, "list", func() (verify.Catalog, error) {
-		catalog := verify.Catalog{Series: "1"}
+		catalog := verify.Catalog{Series: "1", Physical: r.s.n.w.plan.Rewinds}
+		if catalog.Physical {
+			catalog.Objects = []verify.Object{{Name: collation, Local: true}}
+			return catalog, nil
+		}
 		for _, name := range r.s.tableNames() {
 			rows := int64(len(r.s.data.rowsOf(r.s.disk, name)))
 			catalog.Objects = append(catalog.Objects, verify.Object{Name: tableNamed(name),
@@ -112,7 +119,7 @@ func (r tableReader) Describe(ctx context.Context, names []verify.Name) ([]verif
 	return query(ctx, r, fmt.Sprint("describe ", names), func() ([]verify.Description, error) {
 		out := make([]verify.Description, len(names))
 		for i, name := range names {
-			if r.s.hasTable(name) {
+			if out[i].Exists = name == collation; r.s.hasTable(name) {
 				out[i] = r.s.describe(name.Name)
 			}
 		}
