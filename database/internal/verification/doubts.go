@@ -59,7 +59,7 @@ func (s *State) changeRole(isPrimary bool) {
 		}
 		own.Bypass, own.Alter = dbstate.Doubt{}, dbstate.Doubt{}
 		s.forgetDifference()
-	} else if own.Alter.Serial != 0 { // clients saw the rows that this server made up
+	} else if own.Alter.Serial != 0 || own.Missed.Serial != 0 { // clients saw rows that no other server may have
 		s.raise(&own.Bypass)
 	}
 	s.saved.IsPrimary, s.saved.Shared = isPrimary, 0
