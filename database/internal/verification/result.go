@@ -148,7 +148,7 @@ func (s *State) judge(now time.Duration, v View) {
 		s.unexplainedSince = 0
 	case !slices.ContainsFunc(s.found, isUnexplained):
 		s.unexplainedSince = 0
-		s.explained = len(s.found) > 0 && s.isValid(s.examined, v) && !s.hasNewBypass(theirs, own)
+		s.explained = len(s.found) > 0 && s.isExamined(v) && !s.hasNewBypass(theirs, own)
 	case s.unexplainedSince == 0:
 		s.unexplainedSince = now
 	case now-s.unexplainedSince >= explainTime:

@@ -54,6 +54,7 @@ func (j Job) Primary() string { return j.primary }
 type ticket struct {
 	primary, copyID string
 	epoch           uint64
+	primaryRun      string
 	// The newest serials of the doubts. Whatever had caused them was visible by then.
 	primarySerial, ownSerial uint64
 
@@ -63,12 +64,20 @@ type ticket struct {
 }
 
 func (s *State) issueTicket(now time.Duration, v View) ticket {
-	return ticket{v.Primary, s.copyID, v.Epoch, v.Doubts.Newest(), s.saved.Own.Newest(), false, now, s.seconds()}
+	return ticket{
+		primary: v.Primary, copyID: s.copyID, epoch: v.Epoch, primaryRun: v.RunID,
+		primarySerial: v.Doubts.Newest(), ownSerial: s.saved.Own.Newest(), beganAt: now, beganClock: s.seconds(),
+	}
 }
 
 // isValid reports whether a comparison is still between the same two copies, in the same roles.
 func (s *State) isValid(t ticket, v View) bool {
 	return t.primary == v.Primary && t.epoch == v.Epoch && t.copyID == s.copyID && !v.IsPrimary
+}
+
+// isExamined reports whether the list of differences still holds. A crash may have damaged the primary.
+func (s *State) isExamined(v View) bool {
+	return s.isValid(s.examined, v) && s.examined.primaryRun == v.RunID
 }
 
 // BeginRequested returns the job for an operator's comparison, which runs beside the daemon's own.
@@ -112,7 +121,7 @@ func (s *State) findDueScope(now time.Duration, v View) Scope {
 	theirs, own := v.Doubts.After(s.Report(true).ClearedFor(v.Primary)), s.saved.Own
 	everything := Scope{Everything: true, ChangedSince: theirs.Bypass.Since}
 	if s.saved.Differs != "" {
-		isNew := !s.isValid(s.examined, v) && !s.saved.Unexplained || s.hasNewBypass(theirs, own)
+		isNew := !s.isExamined(v) && !s.saved.Unexplained || s.hasNewBypass(theirs, own)
 		if isNew && s.isQuiet(now) && s.unexplainedSince == 0 {
 			return everything
 		}

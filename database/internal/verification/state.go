@@ -85,6 +85,7 @@ type State struct {
 type View struct {
 	Primary string
 	Epoch   uint64 // of its promotion
+	RunID   string // of its server
 	// Term changes with the primary, and when an operator has given up writes.
 	Term      string
 	IsPrimary bool
