@@ -28,12 +28,13 @@ type causes struct {
 
 // compared is what the judgement remembers of one server's comparisons.
 type compared struct {
-	lastReading string    // the token
-	drained     *contents // what its signals could show when a planned demotion ended
-	differed    string    // the id of its copy, if that has really differed from a primary's data
-	onDrain     func()
-	knownSince  time.Duration
-	known       string // the id of its copy while its daemon reports a difference
+	lastReading   string    // the token
+	drained       *contents // what its signals could show when a planned demotion ended
+	differed      string    // the id of its copy, if that has really differed from a primary's data
+	damagesListed int       // how many damages there had been when its last comparison began
+	onDrain       func()
+	knownSince    time.Duration
+	known         string // the id of its copy while its daemon reports a difference
 }
 
 // markNoted finds the statements that a daemon's note covers.
@@ -180,12 +181,26 @@ func (s *Server) whyKeepRows() string {
 		return "the load has not ended"
 	}
 	for _, table := range s.differingTables(primary) {
+		if s.hasOnlyLateDamage(primary, table) {
+			continue
+		}
 		explains := func(c change) bool { return c.Table == table && c.Cause == bypassed && c.On == primary.n.name }
 		if table != usersTable && !slices.ContainsFunc(primary.Changes, explains) {
 			return "nothing on " + primary.n.name + " explains the difference in " + table
 		}
 	}
 	return ""
+}
+
+// hasOnlyLateDamage reports whether a table has come to differ since the last comparison began, without
+// a sign of that on the primary.
+func (s *Server) hasOnlyLateDamage(primary *Server, table string) bool {
+	couldBeKnown := func(c change) bool {
+		isLate := c.Cause == damaged && c.Key > s.damagesListed && (table == archiveTable || c.On == s.n.name)
+		return c.Table == table && !isLate && slices.Contains(s.Changes, c) != slices.Contains(primary.Changes, c)
+	}
+	changes := slices.Concat(s.Changes, primary.Changes)
+	return (table == archiveTable || table == legacyTable) && !slices.ContainsFunc(changes, couldBeKnown)
 }
 
 // undiscovered names a replica that differs from the primary, and doesn't say so; or it is "".

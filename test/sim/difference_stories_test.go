@@ -296,19 +296,57 @@ func failsOverAfterWrite(p duo) {
 	}
 }
 
+// crashesBeforeRebuild damages the primary after a comparison has found every difference explained.
+func crashesBeforeRebuild(p duo) {
+	for _, s := range p.d.servers {
+		s.hasOld = true
+	}
+	quietWrite(p)
+	if !p.awaits("only the old data prevent a rebuild", func() bool { return p.standby.reported().DeadEnd != "" }) {
+		return
+	}
+	p.primary.crashWithDamage()
+	p.awaits("the primary serves again", func() bool { return p.primary.up && p.primary.serves() })
+	for _, s := range p.d.servers {
+		s.hasOld = false
+	}
+	p.replacesNothing(p.standby)
+}
+
+// promotedWithOwnRow has a replica serve a row that no other server has. Later a load on the next
+// primary seems to explain that difference.
+func promotedWithOwnRow(p duo) {
+	p.cutChannel(time.Hour)
+	p.standby.writeUnlogged(false)
+	p.runTo(p.now + 2*time.Second)
+	for _, s := range []*Server{p.primary, p.standby} {
+		s.die("crashes")
+		p.awaits("another server has taken over", func() bool {
+			return p.d.record.Data.Primary != s.n.name && s.connected() && p.audit.unwell() == ""
+		})
+		p.runTo(p.now + 2*time.Second)
+	}
+	p.cutChannel(0)
+	p.d.named(p.d.record.Data.Primary).writeUnlogged(false)
+	if old := p.standby.copy; p.isFound(p.standby, 6*tolerance) {
+		p.runTo(p.now + time.Minute)
+		if p.standby.copy != old {
+			p.fail("kept", "%s was rebuilt", p.standby.n.name)
+		}
+	}
+}
+
 // comparedUnderStrain has the replica apply late, and be ahead of commits that wait for it, while
 // harmless statements keep it comparing.
 func comparedUnderStrain(p duo) {
-	for range 6 {
-		harmlessSet(p)
-		p.runTo(p.now + p.upTo(1500*time.Millisecond))
-		if long := p.upTo(4 * time.Second); p.chance(30) {
-			p.standby.stuck = p.now + long/2
+	for range 4 {
+		if long := p.between(3*time.Second, 4500*time.Millisecond); p.chance(50) {
+			p.standby.stuck = p.now + long
 		} else {
 			p.standby.mute(long)
 		}
 		harmlessSet(p)
-		p.runTo(p.now + 4*time.Second)
+		p.runTo(p.now + 8*time.Second)
 	}
 	if p.endsProtected(); p.audit.Summed == 0 {
 		p.fail("story", "nothing was compared")
@@ -345,6 +383,8 @@ var differenceStories = []story{
 	{"a crash damages the standby", comparing, ofDuo(crashDamages)},
 	{"both servers get an unlogged write", comparing, ofDuo(writeOnBoth)},
 	{"a damaged primary gets an unlogged write", comparing, ofDuo(writeAndDamage)},
+	{"a crash damages the primary before the rebuild", comparing, ofDuo(crashesBeforeRebuild)},
+	{"a replica with a row of its own is promoted", comparing, ofDuo(promotedWithOwnRow)},
 }
 
 func TestDifferences(t *testing.T) { playAll(t, differenceStories, storySeeds(2)) }

@@ -40,7 +40,7 @@ func simulatedMistakes() []mistake {
 		verdictMistakes, greenMistakes, forecastMistakes, serviceMistakes, failsafeMistakes, asyncMistakes,
 		screenMistakes, foundOffMistakes, reportedUpMistakes,
 		unfencedMistakes, failbackMistakes, drainMistakes, slotMistakes,
-		powerOnMistakes, followerMistakes, cutOffMistakes, outdatedMistakes,
+		powerOnMistakes, followerMistakes, cutOffMistakes, outdatedMistakes, differenceMistakes,
 	)
 }
 

@@ -100,6 +100,9 @@ func (s *Server) times(table string) verify.Times {
 func (r tableReader) List(ctx context.Context) (verify.Catalog, error) {
 	return query(ctx, r, "list", func() (verify.Catalog, error) {
 		catalog := verify.Catalog{Series: "1", Physical: r.s.n.w.plan.Rewinds}
+		if r.s.n == r.p.n {
+			r.s.damagesListed = r.s.data.damages
+		}
 		if catalog.Physical {
 			catalog.Objects = []verify.Object{{Name: collation, Local: true}}
 			return catalog, nil
