@@ -45,7 +45,7 @@ func (in *installer) Detach(ctx context.Context, primary bool) ([]database.Step,
 		})
 	}
 	files, err := in.detachFiles(primary)
-	steps = append(steps, files...)
+	steps = slices.Concat(steps, files, in.optionFile.removeInstrumentSteps())
 	if in.o.Control == "" {
 		steps = append(steps, in.host.Unit().Detach(ctx)...)
 	}

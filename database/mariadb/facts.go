@@ -139,7 +139,7 @@ const listVariables = `SELECT variable_name AS name, variable_value AS value FRO
 	'rpl_semi_sync_master_enabled', 'rpl_semi_sync_master_timeout', 'rpl_semi_sync_master_wait_point', 'rpl_semi_sync_master_wait_no_slave',
 	'rpl_semi_sync_slave_enabled', 'relay_log_index', 'event_scheduler', 'wsrep_on', 'binlog_storage_engine', 'have_ssl', 'read_binlog_speed_limit',
 	'innodb_doublewrite', 'slave_net_timeout', 'slave_skip_errors', 'slave_exec_mode', 'gtid_domain_id', 'pid_file',
-	'binlog_format', 'tx_read_only', 'transaction_read_only', 'init_connect', 'init_slave', 'ssl_cert',
+	'binlog_format', 'tx_read_only', 'transaction_read_only', 'init_connect', 'init_slave', 'ssl_cert', 'performance_schema',
 	'log_bin_basename', 'log_bin_index', 'max_connections', 'tmpdir', 'relay_log_basename', 'innodb_log_group_home_dir') OR variable_name LIKE 'replicate\_%'`
 
 // errUnknownVariable is the server's error number for a name that it doesn't have.

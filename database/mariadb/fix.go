@@ -24,6 +24,7 @@ func (re *replication) Fix(ctx context.Context) error {
 		}
 		err = errors.Join(err, c.setRowFormat(ctx, f), c.fixWriteBlock(ctx, f))
 		err = errors.Join(err, re.optionFile.certificate(re.host, f).fix(ctx, c, f))
+		err = errors.Join(err, re.optionFile.fixInstruments(ctx, f))
 		return errors.Join(err, re.fixApplier(ctx, c, f), re.fixAccount(ctx, c, f),
 			re.optionFile.relaySync.Fix(ctx, func() error { return re.fixRelaySync(ctx, c, f) }))
 	})

@@ -116,7 +116,8 @@ func (in *installer) Setup(ctx context.Context, p Plan) ([]database.Step, error)
 	} else {
 		want = final
 	}
-	write := append(file.write(want), in.optionFile.certificate(in.host, f).steps()...)
+	write := slices.Concat(file.write(want), in.optionFile.certificate(in.host, f).steps(),
+		in.optionFile.instrumentSteps(ctx, f))
 	if writable {
 		last = append(last, unit...)
 	} else {

@@ -24,6 +24,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/drivertest"
+	"github.com/solevip/solevip/database/internal/signals"
 	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/test/kit/mariadbd"
@@ -197,7 +198,7 @@ start)
 	mkdir -p %[1]s/tmp # a server that starts deletes the temporary tables of others
 	setsid mariadbd --no-defaults --user=root --tmpdir=%[1]s/tmp --datadir=%[1]s/data --socket=%[1]s/sock --pid-file=%[1]s/pid --bind-address=127.0.0.1 --port=%[3]d --server-id=%[2]d \
 		--log-bin=binlog --log-slave-updates --gtid-strict-mode --sync-binlog=1 --rpl-semi-sync-master-wait-point=AFTER_SYNC \
-		--skip-name-resolve --innodb-buffer-pool-size=24M --innodb-log-file-size=8M --max-connections=60 %[4]s "$@" >>%[1]s/log 2>&1 </dev/null &
+		--skip-name-resolve --innodb-buffer-pool-size=24M --innodb-log-file-size=8M --max-connections=60 %[5]s %[4]s "$@" >>%[1]s/log 2>&1 </dev/null &
 	;;
 stop)
 	pid=$(cat %[1]s/pid)
@@ -205,7 +206,7 @@ stop)
 	while kill -0 $pid 2>/dev/null; do sleep 0.05; done
 	;;
 esac
-`, dir, id, port, strings.Join(options, " ")))
+`, dir, id, port, strings.Join(options, " "), "--"+strings.Join(signals.MariaDBOptions(), " --")))
 }
 
 func newNode(t *testing.T, name string, id int, options ...string) *node {

@@ -38,6 +38,8 @@ type probe struct {
 	reads  runner.Lane // those that are too slow for a check
 	schema runner.Cache[[]dbstate.Problem]
 	skips  skipCheck
+	// uninstrumented is the process that should have performance_schema, and hasn't.
+	uninstrumented runner.Cache[local.Process]
 
 	mu      sync.Mutex
 	last    facts // of the last check that could read all of them

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/prometheus/procfs"
 
@@ -111,6 +112,13 @@ func (pr *probe) problems(f facts) []dbstate.Problem {
 	out = append(out, pr.host.Storage(f.set)...)
 	out = append(out, pr.installationProblems(f)...)
 	out = slices.Concat(out, pr.replicaProblems(f), pr.db.formatProblems(f), pr.db.writeBlockProblems(f))
+	if f.set["performance_schema"] == "OFF" {
+		found := mysqlbase.InBackground(pr.o.Log, &pr.reads, &pr.uninstrumented, "options", time.Minute,
+			findUninstrumented(f))
+		if found == f.process && found.ID != 0 {
+			out = append(out, pr.optionFile.instrumentProblems()...)
+		}
+	}
 	out = append(out, pr.optionFile.relaySync.Problems(f.set[relaysync.Variable], pr.optionFile.storesRelaySync)...)
 	return append(out, mysqlbase.InBackground(pr.o.Log, &pr.reads, &pr.schema, "schema", pr.host.SurveyEvery(pr.schema.Last()), pr.schemaProblems)...)
 }

@@ -3,7 +3,6 @@ package mariadb
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -79,9 +78,9 @@ func (db *connections) logAt(ctx context.Context, number uint64) error {
 		return err
 	}
 	defer c.Close()
-	err = c.Do(ctx, "SET SESSION gtid_domain_id = @@global.gtid_domain_id",
+	c.Discard() // it keeps that number
+	return c.Do(ctx, "SET SESSION gtid_domain_id = @@global.gtid_domain_id",
 		fmt.Sprint("SET SESSION gtid_seq_no = ", number), emptyStatement)
-	return errors.Join(err, c.Unlogged(ctx)) // an unlogged session is not used again, with that number
 }
 
 // checkReuse fails if this replica has a transaction whose GTID the primary has used again, as

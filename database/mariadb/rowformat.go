@@ -180,7 +180,8 @@ func (db *connections) logLastApplied(ctx context.Context, f facts) error {
 		err = db.withSession(ctx, func(c *session) error {
 			as := fmt.Sprintf("SET SESSION gtid_domain_id = %d, server_id = %d, gtid_seq_no = %d",
 				last.domain, last.server, last.number)
-			return errors.Join(c.Do(ctx, as, emptyStatement), c.Unlogged(ctx)) // so the session isn't used again
+			c.Discard()
+			return c.Do(ctx, as, emptyStatement)
 		})
 	}
 	return err

@@ -166,7 +166,7 @@ func (in *installer) Settings(ctx context.Context) ([]database.Setting, error) {
 			all[i].Default = isOurs || set.Value == "0" && !set.Explicit
 		}
 	}
-	return all, err
+	return in.optionFile.withoutInstruments(all), err
 }
 
 // PlanAdoption sets the values on the running server first. A value that it refuses must not reach

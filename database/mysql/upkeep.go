@@ -115,9 +115,9 @@ func (c session) commitEmpty(ctx context.Context, gtid string) error {
 	}
 	err := c.Do(ctx, "SET gtid_next = "+mysqlbase.Quote(gtid), "BEGIN", mysqlbase.HeartbeatCommit, "SET gtid_next = AUTOMATIC")
 	if err != nil {
-		// Nobody else may get a session with that GTID, and an unlogged one is never reused.
-		// Closing the connection here would block for as long as the commit waits.
-		_ = c.Unlogged(ctx)
+		// Nobody else may get a session with that GTID. Closing the connection here would block for
+		// as long as the commit waits.
+		c.Discard()
 	}
 	return err
 }

@@ -76,6 +76,7 @@ const (
 	KeysNotCopied          Code = "database-keys-not-copied"
 	VersionUntested        Code = "database-version-untested"
 	SlowSetting            Code = "database-slow-setting"
+	SignalOff              Code = "database-signal-off"
 	DurabilityWaived       Code = "database-durability-waived"
 	RestartPending         Code = "database-restart-pending"
 	WritesKept             Code = "database-writes-kept"

@@ -74,6 +74,7 @@ var databaseRows = map[Code]Row{
 	ArchiverFails:          {Severity: Warning, Until: ServerCheck},
 	ArchiveGap:             {Severity: Warning, Until: Order},
 	SlowSetting:            {Severity: Advice, Until: ServerCheck},
+	SignalOff:              {Severity: Advice, Until: ServerCheck},
 	DurabilityWaived:       {Severity: Advice, Until: ServerCheck},
 	WritesKept:             {Severity: Advice, Until: Order},
 	OtherRelease:           {Severity: Advice, Until: Reload},

@@ -56,8 +56,7 @@ log_bin = binlog
 log_slave_updates = ON
 gtid_strict_mode = ON
 read_only = ON
-performance_schema = OFF
-innodb_buffer_pool_size = 32M
+` + mariadbd.Signals + `innodb_buffer_pool_size = 32M
 innodb_log_file_size = 8M
 %s
 `

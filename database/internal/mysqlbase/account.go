@@ -52,7 +52,8 @@ func (c *Session) Discreetly(ctx context.Context, do func() error) error {
 		return err
 	}
 	err := do()
-	if !was && c.Exec(ctx, "SET SESSION sql_log_bin = 1, sql_log_off = DEFAULT, min_examined_row_limit = DEFAULT") == nil {
+	const asBefore = "SET SESSION sql_log_off = DEFAULT, min_examined_row_limit = DEFAULT"
+	if !was && c.setLogging(ctx, true) == nil && c.Exec(ctx, asBefore) == nil {
 		c.spent = false // a full server may take no new connection
 	}
 	return err

@@ -54,6 +54,7 @@ func (c *Session) writeHeartbeat(ctx context.Context, h dbstate.Heartbeat) error
 	if err := c.checkWritable(ctx); err != nil {
 		return err
 	}
+	endCount := c.host.watcher.CountOwnWrite()
 	err := c.begin(ctx)
 	if err == nil {
 		err = c.Exec(ctx, HeartbeatWrite+"VALUES (1, ?, ?, UTC_TIMESTAMP(6)) ON DUPLICATE KEY UPDATE data = ?, number = ?, written = UTC_TIMESTAMP(6)",
@@ -62,7 +63,7 @@ func (c *Session) writeHeartbeat(ctx context.Context, h dbstate.Heartbeat) error
 	if err == nil {
 		err = c.checkWritable(ctx) // the write may have waited for a lock while the server was closed
 	}
-	if err == nil {
+	if endCount(err == nil); err == nil {
 		err = c.Exec(ctx, HeartbeatCommit)
 	}
 	c.began = err != nil && c.Exec(ctx, "ROLLBACK AND NO CHAIN NO RELEASE") != nil

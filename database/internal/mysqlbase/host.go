@@ -15,6 +15,7 @@ import (
 	"github.com/solevip/solevip/database/internal/confine"
 	"github.com/solevip/solevip/database/internal/mysqlverify"
 	"github.com/solevip/solevip/database/internal/runner"
+	"github.com/solevip/solevip/database/internal/signals"
 	"github.com/solevip/solevip/database/internal/trust"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/locate"
@@ -82,6 +83,7 @@ type Host struct {
 	tables  runner.Cache[tableCount]
 	login   loginCheck
 	source  *mysqlverify.Source
+	watcher signals.Watcher
 
 	accounts  *account.Store
 	accepting sync.Mutex // one change of the accounts at a time
@@ -111,6 +113,7 @@ func New(kind Kind, o *Options) (*Host, error) {
 	}
 	h := &Host{kind: kind, o: o, accounts: account.Open(o.Account, o.Data), own: map[string]local.Process{}}
 	h.kept, h.lanes, h.remotes.parked = newKept(h.logIn, h.exited), newLanes(), map[string]*link{}
+	h.watcher.IsMariaDB = kind.Name == "MariaDB"
 	h.Rebuilder, h.Trust = &Rebuilder{host: h}, trust.Open(o.Account, h.accounts, o.Data, o.Log)
 	h.source = h.newSource()
 	return h, nil

@@ -280,13 +280,14 @@ func (k *kept) start(task func()) {
 // lanes are the uses of the kept connections.
 type lanes struct {
 	work, watch, heartbeat, meter, log *lane
+	signals                            *lane
 	pulse, wait                        *lane
 	quick                              *lane // for KILL, and for max_connections
 }
 
 func newLanes() lanes {
 	l := lanes{work: newLane(5), watch: newLane(4), heartbeat: newLane(1), meter: newLane(1), log: newLane(1),
-		pulse: urgentLane(), wait: urgentLane(), quick: urgentLane()}
+		signals: newLane(1), pulse: urgentLane(), wait: urgentLane(), quick: urgentLane()}
 	l.work.yields = true
 	return l
 }

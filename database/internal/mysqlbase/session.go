@@ -40,7 +40,7 @@ type Session struct {
 	stray  chan struct{} // closed when the statement that was given up last has ended
 	closed bool
 	began  bool // a transaction
-	spent  bool // its writes aren't logged, so nobody else may get it
+	spent  bool // nobody else may get it, for example because its writes aren't logged
 }
 
 // begin starts a transaction. Close rolls it back unless it was committed.
@@ -52,8 +52,11 @@ func (c *Session) begin(ctx context.Context) error {
 // Unlogged keeps the session's writes out of the binary log. They wait for no replica.
 func (c *Session) Unlogged(ctx context.Context) error {
 	c.spent = true
-	return c.Exec(ctx, "SET SESSION sql_log_bin = 0")
+	return c.setLogging(ctx, false)
 }
+
+// Discard makes Close end the connection, so that nobody else gets the session's settings.
+func (c *Session) Discard() { c.spent = true }
 
 // Owns reports whether a session is ours. Another incarnation of the server counts from the beginning.
 func (h *Host) Owns(id string, of local.Process) bool {

@@ -25,6 +25,7 @@ var Promises = []Promise{
 	{Name: "Promote can make commits wait for a replica", check: promoteWaits},
 	{Name: "a rehearsal passes on a healthy pair, and changes nothing", check: rehearsalIsHarmless},
 	{Name: "a comparison finds a missing row, and nothing else", check: comparison},
+	{Name: "Signals reports a restart, and no ordinary work", check: signalsReportOnlyEvents},
 	{Name: "a switchover loses nothing", check: switchover},
 
 	{Name: "a start is read-only in every role", check: startIsReadOnly},

@@ -42,7 +42,7 @@ read_only = ON
 rpl_semi_sync_master_wait_point = AFTER_SYNC
 rpl_semi_sync_master_timeout = 31536000000
 slave_net_timeout = 10
-`
+` + mariadbd.Signals
 
 // serverControl takes the place of the server's systemd unit.
 const serverControl = `#!/bin/sh

@@ -1,4 +1,4 @@
-// Package mariadbd makes the data of MariaDB servers for tests. It doesn't start or configure servers.
+// Package mariadbd makes the data of MariaDB servers for tests. It doesn't start servers.
 //
 // A server that starts deletes all temporary tables in its tmpdir, also those of other servers. So
 // each one that a test starts needs a tmpdir of its own.
@@ -18,3 +18,11 @@ func Initialize(dir string, options ...string) error {
 	}
 	return nil
 }
+
+// Signals are the lines that docs/mysql.md asks for where solevip writes no option file.
+const Signals = `performance_schema = ON
+performance_schema_consumer_events_statements_current = ON
+performance_schema_consumer_events_statements_history = ON
+performance_schema_consumer_events_statements_history_long = ON
+performance_schema_instrument = 'statement/sql/select=OFF'
+`

@@ -24,6 +24,7 @@ innodb_use_native_aio = OFF
 innodb_log_writer_threads = OFF
 innodb_flush_method = fsync
 performance_schema_instrument = '%=OFF'
+performance_schema_instrument = 'statement/%=ON'
 performance_schema_digests_size = 10
 performance_schema_error_size = 0
 performance_schema_events_statements_history_long_size = 10
