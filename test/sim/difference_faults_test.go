@@ -15,6 +15,12 @@ func withDifferences(p *Plan) {
 	p.Prompt = p.Seed%5 > 1
 }
 
+// withDifferencesAndDeposals has no power fence, so a former primary may stay writable and be read.
+func withDifferencesAndDeposals(p *Plan) {
+	withDeposals(p)
+	p.Differences, p.Rewinds = 1+int(p.Seed%3), false
+}
+
 // hint is a statement that its server's signals show, until that server restarts.
 type hint struct {
 	on      *Server

@@ -36,7 +36,8 @@ var differenceMistakes = []mistake{
 		edit{"database/internal/verification/state.go", "\tdefault:\n",
 			"\tdefault:\nif planted {\n saved.Differs = \"\"\n}\n"}),
 	differenceMistake("a proved write is only a suspicion", ofDuo(provedThenDies),
-		skipped(doubtsFile, "if ", "signals.Proved {")),
+		skipped(verificationFile, "case ", "primary.Doubts.Proved >"),
+		edit{"database/proof/doubts.go", "if w.Doubts.Proved <=", "if planted || w.Doubts.Proved <="}),
 
 	// Only an explained difference has a replica rebuilt.
 	differenceMistake("any cause explains any difference", ofDuo(writeAndDamage),
@@ -63,8 +64,8 @@ var differenceMistakes = []mistake{
 		edit{doubtsFile, "\tif signals.Bypassed",
 			"signals.Proved = signals.Proved || planted && signals.Bypassed\nif signals.Bypassed"}),
 	differenceMistake("a suspicion blocks a failover", blocksNoFailover(harmlessSet),
-		edit{verificationFile, "case primary.Doubts.Proved >",
-			"case planted && primary.Doubts.Bypass.Serial != 0 || primary.Doubts.Proved >"}),
+		edit{verificationFile, "case v.Differs() != \"\":",
+			"case planted && primary.Doubts.Bypass.Serial != 0 || v.Differs() != \"\":"}),
 
 	// Every difference is found, and an explained one ends.
 	differenceMistake("there is no background pass", silentDamage(theStandby),

@@ -341,7 +341,7 @@ func promotedWithOwnRow(p duo) {
 func comparedUnderStrain(p duo) {
 	for range 4 {
 		if long := p.between(3*time.Second, 4500*time.Millisecond); p.chance(50) {
-			p.standby.stuck = p.now + long
+			p.d.blunder(blocked, long+2*time.Second)
 		} else {
 			p.standby.mute(long)
 		}

@@ -101,6 +101,7 @@ var kinds = []kind{
 		withFailback(p)
 	}},
 	{"databases that differ", arbiter.ProtectFence, withDifferences},
+	{"databases that differ under lease", arbiter.ProtectLease, withDifferencesAndDeposals},
 }
 
 // changes is a world in which files, releases and run directories are not the same everywhere.
@@ -169,7 +170,7 @@ func (k kind) idle(c Count) bool {
 const (
 	kindsWithServices = 6
 	kindsWithAbsences = 4
-	kindsUnfenced     = 4
+	kindsUnfenced     = 5
 )
 
 // mostFailures ends a kind. A long run goes on after the first, which may hide others.
