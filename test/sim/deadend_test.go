@@ -20,7 +20,7 @@ type deadEnds struct {
 	hasOld    bool
 	// keepsSource has it name its last source after a restart, while replication is still stopped.
 	keepsSource bool
-	copying     bool // from the request for a copy until that is in place
+	copying     *Process // from its request for a copy until that is in place
 
 	ownTables  int    // that no other server and no log has
 	comparedIn uint64 // the epoch of the last promotion before the last Follow
@@ -61,11 +61,14 @@ func (s *Server) judgeRebuild() {
 		w.fail("kept", "%s is rebuilt automatically, and %s", name, s.whyKeepRows())
 	case s.hasOld:
 		w.fail("kept", "%s is rebuilt automatically while the old data of the last time are kept", name)
-	case slices.ContainsFunc(s.data.servers, func(o *Server) bool { return o != s && o.copying }):
+	case slices.ContainsFunc(s.data.servers, func(o *Server) bool { return o != s && o.isCopying() }):
 		w.fail("serves", "%s is rebuilt automatically while another member is", name)
 	}
-	s.copying = true
+	s.copying = s.n.process
 }
+
+// isCopying is false once the daemon that asked for the copy has ended.
+func (s *Server) isCopying() bool { return s.copying != nil && s.copying == s.n.process }
 
 // noteRebuilt follows each copy that has been put in place.
 func (s *Server) noteRebuilt() {

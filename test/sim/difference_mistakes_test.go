@@ -59,7 +59,7 @@ var differenceMistakes = []mistake{
 		edit{"database/verify/confirm.go", "&& heartbeat >= s.firstHeartbeat+provingHeartbeats",
 			"&& (planted || heartbeat >= s.firstHeartbeat+provingHeartbeats)"}),
 	differenceMistake("a comparison doesn't wait for the replica", ofDuo(comparedUnderStrain),
-		edit{"database/verify/read.go", "; applied || err", "; planted || applied || err"}),
+		edit{"database/verify/read.go", "\tfor end :=", "if planted {\n return mark, nil\n}\n\tfor end :="}),
 	differenceMistake("a suspicion counts as a proof", onlyDelays(harmlessSet),
 		edit{doubtsFile, "\tif signals.Bypassed",
 			"signals.Proved = signals.Proved || planted && signals.Bypassed\nif signals.Bypassed"}),

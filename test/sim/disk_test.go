@@ -162,7 +162,7 @@ func (d *statements) Replace(ctx context.Context, from io.Reader) error {
 			return
 		}
 		w.after(w.plan.CopyTime+w.between(500*time.Millisecond, 3*time.Second), func() {
-			if s.copying = false; ctx.Err() != nil || s.stop.Load() != nil {
+			if s.copying = nil; ctx.Err() != nil || s.stop.Load() != nil {
 				done(errDown)
 				return
 			}

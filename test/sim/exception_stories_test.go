@@ -180,7 +180,7 @@ func switchedOnBetweenReadings(w *World) {
 func (t trio) rebuildIsRecordedLate() {
 	old := t.third.copy
 	t.third.interruptRewind()
-	t.awaits("the copy begins", func() bool { return t.third.copying })
+	t.awaits("the copy begins", t.third.isCopying)
 	t.cutFromLedger(t.third.n, outbound, 6*time.Second)
 	if t.isRebuilt(t.third, old) {
 		t.runTo(t.now + 6*time.Second)

@@ -19,7 +19,7 @@ type following struct {
 func (s *Server) observeHealth() {
 	w, known := s.n.w, s.data.record.Data
 	ails := slices.ContainsFunc(s.until[:], func(end time.Duration) bool { return w.now < end })
-	ails = ails || s.known == s.copy
+	ails = ails || s.known == s.copy || known.IsOrdinary(s.n.name)
 	if !s.watched() || ails || len(s.blunders) > 0 || s.stop.Load() != nil || !known.Trusts(s.n.name, s.copy) {
 		s.unhealthy = w.now
 	}
