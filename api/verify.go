@@ -65,7 +65,7 @@ type Comparison struct {
 	Error  string       `json:"error,omitempty"` // why it was not compared
 	// Physical says that the replica is a copy of the primary's files, so no rows were compared.
 	Physical bool `json:"physical,omitempty"`
-	// VersionsDiffer says that the servers have different major versions, so only rows and names were
+	// VersionsDiffer says that the servers have different versions, so only rows and names were
 	// compared.
 	VersionsDiffer bool `json:"versions_differ,omitempty"`
 

@@ -72,7 +72,7 @@ func (n Name) compare(o Name) int {
 
 // Catalog is what a server has.
 type Catalog struct {
-	// Series is the server's major version, such as "10.11". Two series print the same definition
+	// Series is the server's version, such as "10.11.19". Two series may print the same definition
 	// differently, so only [Description.Outline] is compared between them.
 	Series string `json:"series"`
 	// Physical says that a replica is a copy of the primary's files, so no table is listed.

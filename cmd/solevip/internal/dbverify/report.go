@@ -93,7 +93,7 @@ func details(primary string, c api.Comparison) (lines []string) {
 	}
 	lines = append(lines, fmt.Sprintf("compared %s in %v", compared, took))
 	if c.VersionsDiffer {
-		lines = append(lines, "the servers have different major versions, so only rows and names were compared")
+		lines = append(lines, "the servers have different versions, so only rows and names were compared")
 	}
 	return lines
 }
