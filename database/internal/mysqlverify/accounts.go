@@ -122,7 +122,7 @@ func (c *session) withoutAutomaticGrants(ctx context.Context, grants []row) ([]r
 	for _, g := range grants {
 		schemas[g["db"]] = true
 	}
-	routines, err := c.queryCatalog(ctx, `SELECT routine_schema AS db, routine_name AS name, definer AS definer
+	routines, err := c.query(ctx, `SELECT routine_schema AS db, routine_name AS name, definer AS definer
 		FROM information_schema.routines WHERE `+isOneOf("routine_schema", slices.Collect(maps.Keys(schemas))))
 	defined := map[[3]string]bool{}
 	for _, r := range routines {

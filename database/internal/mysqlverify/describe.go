@@ -8,12 +8,19 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"time"
 
 	"github.com/solevip/solevip/database/verify"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
-// mostNames limits the objects in one query.
-const mostNames = 500
+const (
+	// mostNames limits the objects in one query.
+	mostNames = 500
+	// lockPatience is how long a description is repeated while an object may be locked. A brief DDL
+	// statement on any table of its schema can make it seem so.
+	lockPatience, lockPause = time.Second, 20 * time.Millisecond
+)
 
 // descriptions are those of the objects that exist or are locked, by name.
 type descriptions map[string]verify.Description
@@ -58,7 +65,20 @@ func isCompared(n verify.Name) bool {
 	return isUsersSchema(n.Schema) && isName(n.Name) && !isInternalName(n.Name)
 }
 
+// describeGroup describes objects of one kind and schema.
 func (c *session) describeGroup(
+	ctx context.Context, kind verify.Kind, schema string, names []string,
+) (descriptions, error) {
+	for end := time.Now().Add(lockPatience); ; sleep.For(ctx, lockPause) {
+		found, err := c.describeOnce(ctx, kind, schema, names)
+		isLocked := func(name string) bool { return found[name].Skip == verify.Locked }
+		if err != nil || kind == verify.KindTable || !slices.ContainsFunc(names, isLocked) || time.Now().After(end) {
+			return found, err
+		}
+	}
+}
+
+func (c *session) describeOnce(
 	ctx context.Context, kind verify.Kind, schema string, names []string,
 ) (found descriptions, err error) {
 	switch kind {
@@ -95,7 +115,7 @@ var (
 // logs a DROP only after it has deleted all files, which can take minutes.
 func (c *session) isBeingDropped(ctx context.Context, kind verify.Kind) (bool, error) {
 	drops := dropsSchema
-	if kind == verify.KindTrigger {
+	if kind == verify.KindTrigger && c.pool.MariaDB {
 		drops = dropsTable
 	}
 	sessions, err := c.query(ctx, "SHOW FULL PROCESSLIST")

@@ -14,9 +14,12 @@ const (
 	// killTime is how long a cancelled statement gets to end, before its connection is closed.
 	killTime = time.Second
 	// guardTime limits one statement of the guard.
-	guardTime = 5 * time.Second
+	guardTime = 2 * time.Second
 	// waitMemory is the longest gap between two process lists across which a wait counts as the same.
 	waitMemory = 2 * time.Second
+	// A wait that was seen oldWait before a read began is most likely for another session. The read then
+	// goes on for up to doubtTime.
+	oldWait, doubtTime = time.Second, 2 * time.Second
 )
 
 // guard interrupts the pool's statements, over a connection of its own. A read holds a metadata
@@ -134,10 +137,9 @@ func (g *guard) interrupt(id string, ended <-chan struct{}) error {
 	}
 }
 
-// mayBlock reports whether a session may be waiting for a read that began at a time. The server
-// doesn't show for whom a session waits, but one that was already waiting then waits for another.
+// mayBlock reports whether a session may be waiting for a read that began at a time.
 func (g *guard) mayBlock(ctx context.Context, began time.Time) (blocks bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, guardTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), guardTime) // the KILL needs the connection
 	defer cancel()
 	err = g.use(ctx, func() error {
 		if time.Since(g.listedAt) > watchEvery/2 {
@@ -147,12 +149,21 @@ func (g *guard) mayBlock(ctx context.Context, began time.Time) (blocks bool, err
 			}
 			g.noteWaits(time.Now(), sessions)
 		}
-		for _, w := range g.waits {
-			blocks = blocks || w.seenAt.After(began) || w.beganBy.After(began)
-		}
+		blocks = g.suspectsRead(time.Now(), began)
 		return nil
 	})
 	return blocks, err
+}
+
+// suspectsRead has to guess, because the server doesn't show for whom a session waits. Without the
+// exception for old waits, one client that is stuck would end every read.
+func (g *guard) suspectsRead(now, began time.Time) bool {
+	for _, w := range g.waits {
+		if began.Sub(w.seenAt) < oldWait || w.beganBy.After(began) || now.Sub(began) > doubtTime {
+			return true
+		}
+	}
+	return false
 }
 
 func (g *guard) noteWaits(now time.Time, sessions []row) {

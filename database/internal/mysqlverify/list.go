@@ -69,15 +69,17 @@ func (c *session) listSchema(ctx context.Context, schema string, transactional [
 	if err != nil {
 		return nil, err
 	}
-	for _, query := range []string{
-		"routine_type AS kind, routine_name AS name FROM information_schema.routines WHERE routine_schema = ",
-		"'trigger' AS kind, trigger_name AS name FROM information_schema.triggers WHERE event_object_schema = ",
+	for kind, query := range map[verify.Kind]string{
+		verify.KindProcedure: `routine_type AS kind, routine_name AS name
+			FROM information_schema.routines WHERE routine_schema = `,
+		verify.KindTrigger: `'trigger' AS kind, trigger_name AS name
+			FROM information_schema.triggers WHERE event_object_schema = `,
 		// A server that starts deletes an expired event without logging that.
-		`'event' AS kind, event_name AS name,
+		verify.KindEvent: `'event' AS kind, event_name AS name,
 			on_completion = 'NOT PRESERVE' AND (execute_at IS NOT NULL OR ends IS NOT NULL) AS expires
 			FROM information_schema.events WHERE event_schema = `,
 	} {
-		rows, err := c.queryCatalog(ctx, "SELECT "+query+quoteText(schema))
+		rows, err := c.queryKind(ctx, kind, "SELECT "+query+quoteText(schema))
 		if err != nil && !refusedWith(err, errNoSchema) {
 			return nil, err
 		}
@@ -90,7 +92,7 @@ func (c *session) listSchema(ctx context.Context, schema string, transactional [
 }
 
 func (c *session) listTables(ctx context.Context, schema string, transactional []row) ([]verify.Object, error) {
-	rows, err := c.queryCatalog(ctx, "SELECT "+tableFacts+", table_rows AS n, data_length AS bytes "+
+	rows, err := c.queryTables(ctx, "SELECT "+tableFacts+", table_rows AS n, data_length AS bytes "+
 		"FROM information_schema.tables WHERE table_schema = "+quoteText(schema))
 	if err != nil && !refusedWith(err, errNoSchema) {
 		return nil, err

@@ -53,7 +53,11 @@ func (p *pool) take(ctx context.Context) (*session, error) {
 		if err != nil {
 			return nil, err
 		}
-		if err = p.guard.connect(ctx); err == nil && c == nil {
+		if err := p.guard.connect(ctx); err != nil {
+			p.giveBack(c)
+			return nil, err
+		}
+		if c == nil {
 			c, err = p.logIn(ctx, alone)
 		}
 		if err == nil {

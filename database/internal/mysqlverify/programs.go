@@ -50,7 +50,7 @@ func (c *session) describePrograms(
 	if view.schema != "" {
 		query += " AND " + view.schema + " = " + quoteText(schema)
 	}
-	rows, err := c.queryCatalog(ctx, query)
+	rows, err := c.queryKind(ctx, kind, query)
 	if err != nil && !refusedWith(err, errNoSchema) {
 		return nil, err
 	}
@@ -79,6 +79,14 @@ func (c *session) describePrograms(
 	return found, err
 }
 
+// queryKind runs a query about a kind of object. MariaDB keeps views and triggers beside the tables.
+func (c *session) queryKind(ctx context.Context, kind verify.Kind, query string) ([]row, error) {
+	if kind == verify.KindView || kind == verify.KindTrigger {
+		return c.queryTables(ctx, query)
+	}
+	return c.query(ctx, query)
+}
+
 // replicatedMode removes the one part of sql_mode that an applier doesn't take from the log.
 func replicatedMode(mode string) string {
 	isLocal := func(part string) bool { return part == "NO_DIR_IN_CREATE" }
@@ -87,7 +95,7 @@ func replicatedMode(mode string) string {
 
 // addParameters adds a column for each parameter to the rows of routines.
 func (c *session) addParameters(ctx context.Context, schema string, names []string, routines []row) error {
-	parameters, err := c.queryCatalog(ctx, `SELECT specific_name AS owner, routine_type AS type,
+	parameters, err := c.query(ctx, `SELECT specific_name AS owner, routine_type AS type,
 		ordinal_position AS place, parameter_mode AS mode, parameter_name AS name, dtd_identifier AS fulltype
 		FROM information_schema.parameters WHERE specific_schema = `+quoteText(schema)+
 		" AND "+isOneOf("specific_name", names))

@@ -32,7 +32,7 @@ const (
 // so they stay out of the general and the slow log.
 const settings = `SET SESSION sql_log_off = 1, long_query_time = 31536000, min_examined_row_limit = 4294967295,
 	time_zone = '+00:00', sql_select_limit = 18446744073709551615, sql_auto_is_null = 0, sql_buffer_result = 0,
-	max_error_count = 1024
+	sql_quote_show_create = 1, max_error_count = 1024
 	/*M! , slow_query_log = 0, query_cache_type = OFF, system_versioning_asof = DEFAULT */
 	/*!80003 , information_schema_stats_expiry = 0 */
 	/*!80030 , show_gipk_in_create_table_and_information_schema = ON */`
@@ -180,9 +180,9 @@ func readRows(ctx context.Context, conn *sql.Conn, text string) (all []row, err 
 	return all, rows.Err()
 }
 
-// queryCatalog runs a query of information_schema. MariaDB then doesn't wait for each locked table,
-// but leaves it out with a warning.
-func (c *session) queryCatalog(ctx context.Context, text string) ([]row, error) {
+// queryTables runs a query that opens the users' tables. MariaDB then doesn't wait for each locked
+// one. Its information_schema leaves such a table out, with a warning.
+func (c *session) queryTables(ctx context.Context, text string) ([]row, error) {
 	if c.pool.MariaDB {
 		text = "SET STATEMENT lock_wait_timeout = 0 FOR " + text
 	}

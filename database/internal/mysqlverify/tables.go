@@ -34,7 +34,7 @@ func timesOf(table row) verify.Times {
 
 // findTables returns facts about the tables that exist, by name.
 func (c *session) findTables(ctx context.Context, facts, schema string, names []string) (map[string]row, error) {
-	rows, err := c.queryCatalog(ctx, "SELECT "+facts+" FROM information_schema.tables WHERE table_schema = "+
+	rows, err := c.queryTables(ctx, "SELECT "+facts+" FROM information_schema.tables WHERE table_schema = "+
 		quoteText(schema)+" AND "+isOneOf("table_name", names))
 	tables := map[string]row{}
 	for _, r := range rows {
@@ -48,7 +48,7 @@ var typeComment = regexp.MustCompile(` ?/\*[^']*\*/$`)
 
 // listColumns returns the columns of tables in their order, by table.
 func (c *session) listColumns(ctx context.Context, schema string, names []string) (map[string][]row, error) {
-	rows, err := c.queryCatalog(ctx, `SELECT table_name AS owner, ordinal_position AS place, column_name AS name,
+	rows, err := c.queryTables(ctx, `SELECT table_name AS owner, ordinal_position AS place, column_name AS name,
 		data_type AS type, column_type AS fulltype, is_nullable AS nullable, collation_name AS sorting,
 		column_default AS preset, column_default IS NULL AS nopreset, extra AS extra, generation_expression AS formula
 		FROM information_schema.columns WHERE table_schema = `+quoteText(schema)+" AND "+isOneOf("table_name", names))
@@ -149,6 +149,6 @@ func (c *session) openTable(ctx context.Context, table verify.Name) error {
 	if c.pool.MariaDB {
 		hint = ""
 	}
-	_, err = c.queryCatalog(ctx, "SELECT "+hint+tag+" 1 FROM "+name+" LIMIT 0")
+	_, err = c.queryTables(ctx, "SELECT "+hint+tag+" 1 FROM "+name+" LIMIT 0")
 	return err
 }

@@ -6,13 +6,16 @@ import "github.com/solevip/solevip/database/verify"
 type family int
 
 const (
-	other      family = iota // such as TEXT, BLOB, JSON, ENUM, SET and the spatial types
-	integer                  // the families from here to octets can bound a span
-	decimal                  //
-	temporal                 //
-	address                  // MariaDB's UUID, INET4 and INET6
-	characters               //
-	octets                   //
+	other family = iota // such as TEXT, BLOB, JSON, ENUM, SET and the spatial types
+
+	// These can bound a span.
+	integer
+	decimal
+	temporal
+	address // MariaDB's UUID, INET4 and INET6
+	characters
+	octets
+
 	float
 	bits
 	vector

@@ -95,9 +95,7 @@ func WaitsForUnloggedDDL(t *testing.T, p Pair) {
 	}
 	dropped := l.connect(p.Primary, "root").begin("DROP DATABASE ddl")
 	l.awaitSessions("1", "info = 'DROP DATABASE ddl' AND state LIKE 'Waiting%'")
-	for _, kind := range []verify.Kind{verify.KindView, verify.KindTrigger, verify.KindProcedure} {
-		requireLocked(verify.Name{Kind: kind, Schema: "ddl", Name: "gone"})
-	}
+	requireLocked(verify.Name{Kind: verify.KindView, Schema: "ddl", Name: "gone"})
 	locker.do("UNLOCK TABLES")
 	l.must(<-dropped)
 	if d := l.describe(table("ddl", "t")); d.Exists || d.Skip != "" {
