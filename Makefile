@@ -137,10 +137,11 @@ fuzz: ## fuzz every parser for TIME each
 # "make bench BENCH=Databases/mariadb/switchover DBFLAGS='-db.rounds 5 -db.stories'" a smaller one. The lab gives its
 # daemons a niceness of -15, which their servers inherit. So the clients and the other servers get it, too.
 BENCH ?= .
-MEASURE = SOLEVIP_BENCH_BIN=$(CURDIR)/bin SOLEVIP_BENCH=$(CURDIR)/bin/bench.md $(GO) test -run '^$$' -bench '$(BENCH)' -benchtime 1x -timeout 1h
+MEASURE = SOLEVIP_BENCH_BIN=$(CURDIR)/bin SOLEVIP_BENCH=$(CURDIR)/bin/bench.md $(GO) test -run '^$$' -bench '$(BENCH)' -benchtime 1x -timeout 2h
 measures = $(filter .,$(BENCH))$(findstring $(1),$(BENCH))
 bench: $(if $(call measures,Databases),setup-mysql setup-patroni setup-sysbench)
 bench: $(if $(call measures,Clients),setup-mysql setup-patroni setup-clients)
+bench: $(if $(call measures,Verify),setup-percona)
 bench: setup build ## measure, beside keepalived, Patroni and fence agents (root)
 	@rm -f bin/bench.md
 	code=0; $(MEASURE) -exec 'nice -n -15' ./test/db $(DBFLAGS) || code=1; $(MEASURE) ./test/bench || code=1; exit $$code

@@ -55,6 +55,12 @@ func (l *Lab) Memory(node string) (int64, error) {
 	return resident(pids), err
 }
 
+// DaemonMemory is the resident memory of a machine's daemon, in bytes.
+func (l *Lab) DaemonMemory(node string) (int64, error) {
+	pids, err := l.daemonProcesses(node)
+	return resident(pids), err
+}
+
 func resident(pids []int) int64 {
 	var total int64
 	for _, pid := range pids {
