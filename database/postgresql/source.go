@@ -9,11 +9,11 @@ import (
 )
 
 // Signals reports nothing, because a standby's files follow the primary's byte by byte.
-func (*Server) Signals(context.Context, string) (dbstate.Signals, error) {
+func (*probe) Signals(context.Context, string) (dbstate.Signals, error) {
 	return dbstate.Signals{}, nil
 }
 
 // Source implements [database.Verifier].
-func (s *Server) Source() verify.Source {
-	return versions.Source{Server: s.pg.endpoint(), Heartbeat: heartbeatRow}
+func (p *probe) Source() verify.Source {
+	return versions.Source{Server: p.pg.endpoint(), Heartbeat: heartbeatRow}
 }

@@ -19,9 +19,7 @@ import (
 func (n *node) installLocale(name string) {
 	n.t.Helper()
 	must(n.t, os.Mkdir(n.dir+"/locales", 0o755))
-	if out, err := exec.Command("cp", "-rL", "/usr/lib/locale/C.utf8", n.dir+"/locales/"+name).CombinedOutput(); err != nil {
-		n.t.Fatalf("%v: %s", err, out)
-	}
+	must(n.t, exec.Command("cp", "-rL", "/usr/lib/locale/C.utf8", n.dir+"/locales/"+name).Run())
 	control, err := os.ReadFile(n.dir + "/control")
 	must(n.t, err)
 	withLocale := strings.Replace(string(control), "cd /\n", "cd /\nexport LOCPATH="+n.dir+"/locales\n", 1)
@@ -59,12 +57,13 @@ func TestAComparisonFindsALocaleThatTheStandbyLacks(t *testing.T) {
 	a.promote()
 	must(t, b.Start(b.ctx(), database.Replica))
 	must(t, b.Follow(b.ctx(), a.peer, true))
-	a.do("CREATE COLLATION public.used (provider = icu, locale = 'de')", "CREATE TABLE public.words (word text COLLATE public.used)",
+	a.do("CREATE COLLATION public.used (provider = icu, locale = 'de')",
+		"CREATE TABLE public.words (word text COLLATE public.used)",
 		"CREATE DATABASE other TEMPLATE template0 ENCODING 'UTF8' LOCALE 'xx_XX.utf8'")
 
 	result := a.compareWith(b)
 	if d := result.Differences; !result.Physical || len(d) == 0 || d[0].Name.Path() != "other.default" ||
-		d[0].Replica != "its locale is not installed" ||
+		d[0].Replica != "locale not installed" ||
 		slices.ContainsFunc(d, func(d verify.Difference) bool { return !d.Local || d.Name.Schema != "other" }) {
 		t.Errorf("got %+v, want local differences in the database other", result)
 	}

@@ -28,14 +28,14 @@ func (c *session) findKey(ctx context.Context, table verify.Name) (key, error) {
 	if err != nil {
 		return key{}, err
 	}
-	var unfit []string
+	var ineligible []string
 	for _, p := range parts {
 		if p["non_unique"] != "0" || p["null"] == "YES" || p["index_type"] != "BTREE" || p["column_name"] == "" ||
 			p["visible"] == "NO" || p["ignored"] == "YES" {
-			unfit = append(unfit, p["key_name"])
+			ineligible = append(ineligible, p["key_name"])
 		}
 	}
-	parts = slices.DeleteFunc(parts, func(p row) bool { return slices.Contains(unfit, p["key_name"]) })
+	parts = slices.DeleteFunc(parts, func(p row) bool { return slices.Contains(ineligible, p["key_name"]) })
 	if len(parts) == 0 {
 		return key{}, nil
 	}

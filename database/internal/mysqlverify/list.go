@@ -55,7 +55,8 @@ func (c *session) list(ctx context.Context) (catalog verify.Catalog, err error) 
 		}
 		// MariaDB takes every directory among its data for a schema.
 		catalog.Objects = append(catalog.Objects, verify.Object{
-			Name: verify.Name{Kind: verify.KindSchema, Name: schema["name"]}, Local: c.pool.MariaDB && len(objects) == 0,
+			Name:  verify.Name{Kind: verify.KindSchema, Name: schema["name"]},
+			Local: c.pool.MariaDB && len(objects) == 0,
 		})
 		catalog.Objects = append(catalog.Objects, objects...)
 	}

@@ -20,8 +20,9 @@ func skeleton(statement string) string { return quoted.ReplaceAllString(statemen
 // No name or bound changes what a statement does.
 func FuzzSumStatement(f *testing.F) {
 	types := slices.Sorted(maps.Keys(families))
+	texts := []string{"1", "-1.5", "2020-01-01 00:00:00", "` OR 1 -- ", `\' OR '`, "1 OR 1", "1\n", "--1"}
 	for i := range types {
-		for _, text := range []string{"1", "-1.5", "2020-01-01 00:00:00", "` OR 1 -- ", `\' OR '`, "1 OR 1", "1\n", "--1"} {
+		for _, text := range texts {
 			f.Add(text, uint8(i), "utf8mb4_bin", []byte(text))
 			f.Add("a", uint8(i), text+"_bin", []byte("1"))
 		}
@@ -59,15 +60,16 @@ func FuzzQuoteText(f *testing.F) {
 
 func TestInvalidRequestsMakeNoStatement(t *testing.T) {
 	table := verify.Name{Kind: verify.KindTable, Schema: "shop", Name: "orders"}
+	system := verify.Name{Kind: verify.KindTable, Schema: "MySQL", Name: "user"}
 	key, bound := []verify.Column{{Name: "id", Type: "int"}}, verify.Bound{[]byte("secret")}
 	for name, p := range map[string]verify.Piece{
-		"a system table":         {Span: verify.Span{Table: verify.Name{Kind: table.Kind, Schema: "MySQL", Name: "user"}}},
-		"a bound without a key":  {Span: verify.Span{Table: table, After: bound}},
-		"a text for a number":    {Span: verify.Span{Table: table, Key: key, Through: bound}},
-		"a bound that is short":  {Span: verify.Span{Table: table, Key: append(key, key...), After: verify.Bound{{'1'}}}},
-		"a column with a NUL":    {Span: verify.Span{Table: table}, Columns: []verify.Column{{Name: "a\x00"}}},
-		"more bits than a hash":  {Span: verify.Span{Table: table}, Bits: 33},
-		"a negative count of it": {Span: verify.Span{Table: table}, OnlyBits: -1},
+		"a system table":        {Span: verify.Span{Table: system}},
+		"a bound without a key": {Span: verify.Span{Table: table, After: bound}},
+		"a text for a number":   {Span: verify.Span{Table: table, Key: key, Through: bound}},
+		"a bound that is short": {Span: verify.Span{Table: table, Key: append(key, key...), After: bound}},
+		"a column with a NUL":   {Span: verify.Span{Table: table}, Columns: []verify.Column{{Name: "a\x00"}}},
+		"more bits than a hash": {Span: verify.Span{Table: table}, Bits: 33},
+		"a negative bit count":  {Span: verify.Span{Table: table}, OnlyBits: -1},
 	} {
 		if statement, err := sumStatement(p); err == nil || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s: got %q, %v", name, statement, err)

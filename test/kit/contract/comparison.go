@@ -16,8 +16,8 @@ func comparison(c *cluster) {
 	equal := c.compare(primary, standby)
 	clients.stop()
 	c.require(len(equal.Differences) == 0, "equal servers differ while clients write: %+v", equal.Differences)
-	c.require(equal.Physical != c.primary.Abilities().MayDiffer && equal.Objects > 0 && (equal.Physical || equal.Rows > 0),
-		"the comparison has covered %+v", equal)
+	isComplete := equal.Objects > 0 && (equal.Physical || equal.Rows > 0)
+	c.require(isComplete && equal.Physical != c.primary.Abilities().MayDiffer, "the comparison has covered %+v", equal)
 
 	heartbeat := c.nextHeartbeat()
 	c.commitHeartbeat(heartbeat)

@@ -56,7 +56,8 @@ func GivesWay(t *testing.T, p Pair) {
 
 	l.admin.do("SET GLOBAL general_log = OFF, slow_query_log = OFF, long_query_time = DEFAULT")
 	for log, column := range map[string]string{"general_log": "argument", "slow_log": "sql_text"} {
-		if n := l.admin.get("SELECT COUNT(*) FROM mysql." + log + " WHERE " + column + " LIKE '%CRC32(CRC32%'"); n != "0" {
+		n := l.admin.get("SELECT COUNT(*) FROM mysql." + log + " WHERE " + column + " LIKE '%CRC32(CRC32%'")
+		if n != "0" {
 			t.Errorf("%s reads are in the %s", n, log)
 		}
 	}

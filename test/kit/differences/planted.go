@@ -119,7 +119,8 @@ func (l *lab) listPlants(random *rand.Rand) []plant {
 		if !strings.HasPrefix(l.admin.get("SELECT VERSION()"), "10.6.") {
 			const uuid = "'123e4567-e89b-12d3-a456-42661417400"
 			changes = append(changes, change{"UUID", uuid + "0'", uuid + "1'"})
-			keyKinds = append(keyKinds, keyKind{"a UUID", "PRIMARY KEY (a)", "INSERT(INSERT(MD5(n), 13, 1, 1 + n % 7), 17, 1, 'a')"})
+			keyKinds = append(keyKinds,
+				keyKind{"a UUID", "PRIMARY KEY (a)", "INSERT(INSERT(MD5(n), 13, 1, 1 + n % 7), 17, 1, 'a')"})
 		}
 	} else if !strings.HasPrefix(l.admin.get("SELECT VERSION()"), "8.") {
 		changes = append(slices.Clone(changes), change{"VECTOR(2)", "TO_VECTOR('[1,2]')", "TO_VECTOR('[1,3]')"})

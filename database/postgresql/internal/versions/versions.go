@@ -92,7 +92,7 @@ func (s Source) readDatabase(ctx context.Context, major int, name string) (map[v
 	case pgsql.HasCode(err, errNoDatabase):
 		return nil, nil
 	case lacksLocale(err):
-		return map[verify.Name]verify.Description{own: describe("its locale is not installed")}, nil
+		return map[verify.Name]verify.Description{own: describe("locale not installed")}, nil
 	case kept.Rejection(err) != nil:
 		return map[verify.Name]verify.Description{own: {Exists: true, Skip: verify.Locked}}, nil
 	}
