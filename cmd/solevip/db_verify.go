@@ -18,7 +18,8 @@ differ. It covers rows, columns, views, routines, triggers, events and accounts.
 clients may keep writing. Run it as root on any member; Ctrl-C ends it on all nodes.
 
 A replica that differs can't take over until it is rebuilt, or found equal. PostgreSQL's replicas are
-physical copies, so there verify checks only what can still differ, such as the versions of collations.
+physical copies, so there verify checks only what can still differ: the versions of collations and
+extensions.
 
 A PATTERN is SCHEMA.TABLE or SCHEMA, in which * stands for any text.
 

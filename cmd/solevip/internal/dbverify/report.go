@@ -73,7 +73,11 @@ func details(primary string, c api.Comparison) (lines []string) {
 		lines = append(lines, describeDifference(d, primary, c.Node)...)
 	}
 	for _, s := range c.Skipped {
-		lines = append(lines, fmt.Sprintf("skipped %s: %s", s.Object, cmp.Or(skipWords[verify.Skip(s.Why)], s.Why)))
+		why := cmp.Or(skipWords[verify.Skip(s.Why)], s.Why)
+		if c.Physical && isLocked(s) {
+			why = "its database refuses solevip's login"
+		}
+		lines = append(lines, fmt.Sprintf("skipped %s: %s", s.Object, why))
 	}
 	if c.Error != "" {
 		return append(lines, c.Error)
@@ -85,7 +89,7 @@ func details(primary string, c api.Comparison) (lines []string) {
 	if c.Physical {
 		return append(lines,
 			"rows are not compared: a replica is a physical copy, which replays every change to the files",
-			fmt.Sprintf("checked %s, such as the versions of collations, in %v", count(c.Objects, "object"), took))
+			fmt.Sprintf("checked the versions of the collations and extensions in use (%d) in %v", c.Objects, took))
 	}
 	compared := count(c.Tables, "table") + " with " + count(c.Rows, "row")
 	if others := c.Objects - c.Tables; others > 0 {
@@ -153,7 +157,7 @@ func nextSteps(a api.VerifyAnswer) (lines []string) {
 		}
 		local = local || slices.ContainsFunc(c.Differences, func(d api.Difference) bool { return d.Local })
 		locked = locked || slices.ContainsFunc(c.Skipped, isLocked)
-		failed = failed || c.Error != ""
+		failed = failed || c.Error != "" || c.Physical && len(c.Skipped) > 0
 	}
 	if len(stale) > 0 {
 		lines = append(lines,
