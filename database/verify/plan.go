@@ -2,6 +2,7 @@ package verify
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -24,6 +25,9 @@ type item struct {
 
 // planItems lists the objects of either server that the options select, in the order of their comparison.
 func planItems(primary, replica Catalog, o Options) ([]*item, error) {
+	if primary.Physical && len(o.Tables) > 0 {
+		return nil, errors.New("the replicas are physical copies, so no table is compared; leave out --table")
+	}
 	entries := map[Name][2]Object{}
 	for side, catalog := range []Catalog{primary, replica} {
 		for _, object := range catalog.Objects {

@@ -74,7 +74,7 @@ func describeProgress(p api.VerifyProgress, detailed bool) string {
 		return "(starting)"
 	case p.TotalObjects == 0:
 		return "(catching up, and listing the objects)"
-	case !detailed:
+	case !detailed || p.TotalBytes == 0:
 		return fmt.Sprintf("%d%%", p.Percent)
 	}
 	return fmt.Sprintf("%d%% (%s of %s, %s of about %s)", p.Percent,

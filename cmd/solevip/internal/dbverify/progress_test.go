@@ -13,7 +13,7 @@ func TestATerminalGetsOneLineThatFits(t *testing.T) {
 	var out strings.Builder
 	m := Meter{To: &out, Width: 36}
 	m.Show([]api.VerifyProgress{{Node: "db2"}, {Node: "db3", Percent: 7, TotalObjects: 9}})
-	m.Show([]api.VerifyProgress{{Node: "db2", Percent: 5, Objects: 1000, TotalObjects: 20000}})
+	m.Show([]api.VerifyProgress{{Node: "db2", Percent: 5, Objects: 1000, TotalObjects: 20000, TotalBytes: 1}})
 	m.Clear()
 	m.Clear()
 	want := eraseLine + "comparing db2 (starting), db3 7%" +
