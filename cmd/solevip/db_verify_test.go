@@ -105,6 +105,8 @@ func TestVerifyKeepsKeysUnchangedInJSON(t *testing.T) {
 
 func TestVerifyExitsWith1OnlyForADifference(t *testing.T) {
 	ended := func(c api.Comparison) http.Handler { return answeringWith(resultOf(c), nil) }
+	older := http.NewServeMux()
+	older.Handle("/v1/status", answeringWith(rowsDiffer, nil))
 	equal, incomplete := api.VerifyEqual, api.VerifyIncomplete
 	collation := api.Difference{
 		Object: api.Object{Kind: "collation", Name: "de"}, How: "definition", Local: true,
@@ -125,7 +127,7 @@ func TestVerifyExitsWith1OnlyForADifference(t *testing.T) {
 		{ended(api.Comparison{Result: incomplete, Error: "the server is down"}), 2, "could not be compared"},
 		{answeringWith(api.VerifyAnswer{}, &api.Error{What: "no primary", Hint: "wait"}), 2, "hint: wait"},
 		{api.ReadOnly(answeringWith(rowsDiffer, nil)), 2, "only root may compare"},
-		{http.NotFoundHandler(), 2, "404"},
+		{older, 2, "too old"},
 	} {
 		stdout, stderr, code := runVerify(t.Context(), t, row.daemon)
 		calledEqual := strings.Contains(stdout, "✓")

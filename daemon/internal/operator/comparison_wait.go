@@ -53,12 +53,14 @@ func (w *comparisonWait) whyGiveUp(v dbstate.Verification) string {
 }
 
 // refusedForComparison adds to a move's refusal why the wait for it has ended.
-func refusedForComparison(req api.SwitchoverRequest, refusal error, why string) error {
-	return &api.Error{
-		What: refusal.Error() + "; " + why,
-		Hint: "nothing has moved, and the comparison goes on; try again when " +
-			problem.Solevip("db", "status", req.Group) + " shows that it has ended",
+func refusedForComparison(group string, refusal error, why string, v dbstate.Verification) error {
+	hint := "nothing has moved, and the comparison goes on; try again when " +
+		problem.Solevip("db", "status", group) + " shows that it has ended"
+	if v.Failed != "" {
+		hint = "nothing has moved; fix the comparison's error, and try again; " +
+			"stopping the primary's database server moves the group without a comparison"
 	}
+	return &api.Error{What: refusal.Error() + "; " + why, Hint: hint}
 }
 
 // keptForComparison is the error of a move that the primary has called off for a comparison.

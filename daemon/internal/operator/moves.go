@@ -340,7 +340,7 @@ func (q *Moves) planWhenProved(ctx context.Context, req api.SwitchoverRequest) (
 		pause := 50 * time.Millisecond
 		if p.compared {
 			if why := comparison.whyGiveUp(side.Verification); why != "" {
-				return p, refusedForComparison(req, err, why)
+				return p, refusedForComparison(req.Group, err, why, side.Verification)
 			}
 			began, pause = time.Now(), 250*time.Millisecond // any other proof has its full time afterwards
 		}
