@@ -75,7 +75,7 @@ func details(primary string, c api.Comparison) (lines []string) {
 	for _, s := range c.Skipped {
 		why := cmp.Or(skipWords[verify.Skip(s.Why)], s.Why)
 		if c.Physical && isLocked(s) {
-			why = "its database refuses solevip's login"
+			why = "the database refuses solevip's login"
 		}
 		lines = append(lines, fmt.Sprintf("skipped %s: %s", s.Object, why))
 	}
