@@ -163,10 +163,15 @@ func heals(cause, then func(duo)) func(*World) {
 
 func nothingElse(duo) {}
 
-func (p duo) takePrimaryOutOfService() { p.setOutOfService(p.primary.n, true) }
-func (p duo) restartPrimarysDaemon()   { p.restartDaemon(p.primary) }
-func (p duo) restartStandbysDaemon()   { p.restartDaemon(p.standby) }
-func (p duo) crashStandby()            { p.standby.die("crashes") }
+func (p duo) takePrimaryOutOfService() {
+	p.setOutOfService(p.primary.n, true)
+	p.awaits("another server serves", func() bool { return p.d.record.Data.Primary != p.primary.n.name })
+	p.setOutOfService(p.primary.n, false)
+}
+
+func (p duo) restartPrimarysDaemon() { p.restartDaemon(p.primary) }
+func (p duo) restartStandbysDaemon() { p.restartDaemon(p.standby) }
+func (p duo) crashStandby()          { p.standby.die("crashes") }
 
 // lastMoment is a write after the switchover has found nothing in doubt, just before the demotion.
 func lastMoment(p duo) {
