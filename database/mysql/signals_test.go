@@ -21,7 +21,8 @@ func (n *node) signalSubject() drivertest.SignalSubject {
 			c, err := d.(*Server).host.Session(n.ctx)
 			must(n.t, err)
 			defer c.Close()
-			must(n.t, c.Discreetly(n.ctx, func() error { return c.Exec(n.ctx, "ALTER USER app@localhost ACCOUNT UNLOCK") }))
+			unlock := func() error { return c.Exec(n.ctx, "ALTER USER app@localhost ACCOUNT UNLOCK") }
+			must(n.t, c.Discreetly(n.ctx, unlock))
 		},
 	}
 }

@@ -85,10 +85,13 @@ func (r *reading) followSuspects(ctx context.Context, seen sighting, isSet bool,
 	var writers []string
 	for id, session := range sessions {
 		s, isKnown := r.was.Suspects[id]
+		if !session.hasCounters {
+			session.counters = s.Counters
+		}
 		if isKnown && isSet && (hasWritten || s.WroteAt != 0 && session.isOn) {
 			r.report(&r.out.Bypassed, s.Since)
 		}
-		hasLogged := isKnown && !isSet && isSettled && session.counters.Logged != s.Counters.Logged
+		hasLogged := isKnown && !isSet && isSettled && session.counters.Logged > s.Counters.Logged
 		if session.isOn || hasLogged {
 			continue
 		}
@@ -149,9 +152,10 @@ func (r *reading) writesAgain(s suspect, session *session, hasWritten, hasDefine
 func (r *reading) advance(s suspect, session *session, isSet, isSettled bool) suspect {
 	s.IsOff = session.isOff || s.IsOff && !isSet
 	switch {
-	case r.w.IsMariaDB && session.counters.Logged == 0:
-		s.Unlogged = 0
-	case !isSettled || session.counters.Logged != s.Counters.Logged && !session.isOff:
+	case session.hasCounters && session.counters.Logged == 0: // FLUSH STATUS resets them
+		s.Unlogged = session.last(func(st statement) bool { return st.instrument == "statement/sql/flush" })
+	case !isSettled || r.w.IsMariaDB && !session.hasCounters,
+		session.counters.Logged != s.Counters.Logged && !session.isOff:
 		s.Unlogged = -1
 	case session.isOff && session.lastSet() > 0:
 		s.Unlogged = session.lastSet()

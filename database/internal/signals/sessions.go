@@ -14,6 +14,7 @@ type session struct {
 	isOff, isOn bool  // its log is known to be so
 	statements  []statement
 	counters    counters
+	hasCounters bool // MariaDB leaves out a session that it can't inspect at that moment
 }
 
 // statement is one of a session's last ones. They are sorted by their numbers.
@@ -112,6 +113,7 @@ func (r *reading) readCounters(ctx context.Context, where string, byThread map[s
 		FROM performance_schema.status_by_thread`+where+` AND variable_name IN
 		('Binlog_bytes_written', 'Handler_prepare', 'Handler_write', 'Handler_update', 'Handler_delete')`)
 	for _, row := range rows {
+		byThread[row["thread_id"]].hasCounters = true
 		c := &byThread[row["thread_id"]].counters
 		if name := row["name"]; name == "Binlog_bytes_written" || name == "Handler_prepare" {
 			c.Logged += number(row["value"])
@@ -127,6 +129,8 @@ var (
 	meansOn  = regexp.MustCompile(`(?i)^(1|on|true)$`)
 	// setsOnce matches a SET that lasts for one statement, or that is only prepared.
 	setsOnce = regexp.MustCompile(`(?i)\bSET\s+STATEMENT\b|^\s*PREPARE\b`)
+	// resets matches the commands that give a session the variables and counters of a new one.
+	resets = regexp.MustCompile(`/com/(Reset connection|Change user)$`)
 	// runsOther matches the instruments of statements whose text may hide a SET.
 	runsOther = regexp.MustCompile(`/(execute_sql|execute_immediate|Execute)$`)
 )
@@ -138,6 +142,8 @@ func (s *session) inferLogging() {
 		value := setsLogging.FindStringSubmatch(st.setsLog)
 		isPlain := st.instrument == "statement/sql/set_option" && !setsOnce.MatchString(st.setsLog)
 		switch {
+		case resets.MatchString(st.instrument):
+			s.isOff, s.isOn = false, true
 		case value != nil && isPlain && !st.isRunning:
 			s.isOff, s.isOn = meansOff.MatchString(value[1]), meansOn.MatchString(value[1])
 		case value != nil || runsOther.MatchString(st.instrument):
