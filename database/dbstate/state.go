@@ -171,6 +171,6 @@ type Tables struct {
 	Count int    `json:"count,omitempty"`
 	From  uint64 `json:"from,omitempty"` // 0 where nothing is known
 	To    uint64 `json:"to,omitempty"`
-	// Loader is a session that may have created tables past the log, and may still be filling them.
+	// Loader is how release 0.5.0 reports [Doubts.Loader].
 	Loader string `json:"loader,omitempty"`
 }

@@ -99,7 +99,7 @@ func (pr *probe) check(ctx context.Context) dbstate.State {
 		acks = pr.replicas.acks(f)
 	}
 	state := pr.state(f)
-	state.Tables = pr.host.Tables(&pr.reads, f.process, f.threads)
+	state.Tables = pr.host.Tables(&pr.reads, f.process)
 	state.Stall, state.Commits, state.Acks, state.Due = stall, commits, acks, due
 	if err != nil {
 		state.Unsure = "the server's state could not be read completely: " + err.Error()

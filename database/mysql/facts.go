@@ -31,7 +31,6 @@ type facts struct {
 	logKnown    bool              // this server process has answered that query
 	oldestLog   string            // see [dataDir.oldestLog]
 	backup      string            // see [dbstate.State.Backup]
-	bypassed    string            // see [probe.findBypassed]
 	discards    bool              // see [session.discardsRelayLog]
 	failure     failure
 	ackSources

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/dbstate"
-	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -19,8 +18,6 @@ import (
 const (
 	// gapShown is how long such a gap is reported. The keeper remembers it until the ledger knows.
 	gapShown = 3 * time.Second
-	// purgedEvery is how often a replica reads its source's gtid_purged.
-	purgedEvery = 2500 * time.Millisecond
 	// scanPerCheck is how many bytes of a replica's log one check reads.
 	scanPerCheck = 32 << 20
 	// listPerCheck is how long it has the server list an encrypted log instead.
@@ -51,10 +48,6 @@ func (g *gaps) note(f facts, text string) {
 }
 
 func (g *gaps) problems(f facts) []dbstate.Problem {
-	if f.bypassed != "" {
-		return []dbstate.Problem{dbstate.Bypassed("the replica lacks transactions that are in no binary log " +
-			"of the primary, as after loading a dump that sets gtid_purged: " + f.bypassed)}
-	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.copy != f.copy || time.Since(g.at) > gapShown {
@@ -85,24 +78,6 @@ func (c session) gapBetween(ctx context.Context, was, is facts) (string, error) 
 		return "CHANGE REPLICATION FILTER was run, so the replica may have left transactions out", nil
 	}
 	return "", nil
-}
-
-// findBypassed returns other servers' GTIDs that a replica lacks, and its source has in no binary log.
-// A dump adds those to gtid_purged, which replication ignores while it stays connected. This needs no
-// earlier check, so it also finds a dump that was loaded while a daemon was down.
-func (p *probe) findBypassed(ctx context.Context, c session, f facts) (string, error) {
-	source, member := p.replicas.member(f.source())
-	if !member || !f.isReplica() || !f.byOurAccount() {
-		return "", nil
-	}
-	last := mysqlbase.InBackground(p.o.Log, &p.lane, &p.purged, "purged", purgedEvery, func(ctx context.Context) (map[string]string, error) {
-		dial := func(ctx context.Context) (*mysqlbase.Session, error) { return p.host.Dial(ctx, source) }
-		return mysqlbase.Once(ctx, dial, "SELECT @@server_uuid AS uuid, GTID_SUBTRACT(@@global.gtid_purged, CONCAT(@@server_uuid, ':1-9223372036854775806')) AS gtids")
-	})
-	if last["gtids"] == "" || last["uuid"] != f.replica["source_uuid"] {
-		return "", nil
-	}
-	return c.lacking(ctx, last["gtids"], f.replica["retrieved_gtid_set"], f.replica["executed_gtid_set"])
 }
 
 // findSkipped continues to read a replica's own log, and reports a transaction skipped by hand. An

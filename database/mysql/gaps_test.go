@@ -9,6 +9,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/database/internal/drivertest"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/kit/tier"
@@ -30,12 +31,13 @@ func TestDefaultDumpIsAGap(t *testing.T) {
 	}
 	other.do(reset, "CREATE DATABASE crm", "CREATE TABLE crm.c (id INT PRIMARY KEY)", "INSERT INTO crm.c VALUES (1)")
 
+	a.check()
 	a.do("INSERT INTO shop.orders VALUES (1, '')", "FLUSH BINARY LOGS", "INSERT INTO shop.orders VALUES (2, '')", "PURGE BINARY LOGS BEFORE '2100-01-01'")
-	b.await("it has read gtid_purged", func() bool { b.check(); return b.probe.purged.Last() != nil })
-	if a.reports(problem.WritesLeftOut) || b.reports(problem.LogBypassed) {
+	if a.reports(problem.WritesLeftOut) || b.reports(problem.WritesLeftOut) {
 		t.Fatalf("a purge counts as a gap: %+v, %+v", a.check(), b.check())
 	}
 
+	signals := drivertest.NewSignalProbe(t, a.signalSubject())
 	const load = `mysqldump --no-defaults -u root -S "$0" --databases crm | mysql --no-defaults -u root -S "$1"`
 	if out, err := exec.Command("sh", "-c", load, other.o.Socket, a.o.Socket).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
@@ -43,10 +45,8 @@ func TestDefaultDumpIsAGap(t *testing.T) {
 	if p := a.problem("gtid_purged"); !p.Gap {
 		t.Errorf("%+v", p)
 	}
-	b.await("the standby finds the dump without the primary's help", func() bool { return b.reports(problem.LogBypassed) })
-	if p := b.problem(other.uuidText()); !p.Gap || p.Verb != "rebuild" {
-		t.Errorf("%+v", p)
-	}
+	signals.RestartDaemon()
+	signals.Expect("a dump that a later daemon finds", "altered bypassed")
 }
 
 func TestSurveyFindsAndForgets(t *testing.T) {

@@ -41,7 +41,6 @@ type probe struct {
 	lane                   runner.Lane // runs the reads that are too slow for a check
 	tables, earlyEvents    runner.Cache[[]dbstate.Problem]
 	identifying, comparing runner.Cache[struct{}]
-	purged                 runner.Cache[map[string]string] // see [probe.findBypassed]
 	gaps                   gaps
 	metered                metered
 
@@ -94,8 +93,8 @@ func (p *probe) check(ctx context.Context) dbstate.State {
 	p.mu.Unlock()
 	state := whole.state()
 	state.Backup, state.Log = whole.backup, p.logPosition(whole)
-	state.Tables = p.host.Tables(&p.lane, f.process, nil) // [seeder.refuseLoad] finds a loader
-	if !stuck || whole.replacing {                        // the connection of a replica whose machine lost its power stays for minutes
+	state.Tables = p.host.Tables(&p.lane, f.process)
+	if !stuck || whole.replacing { // the connection of a replica whose machine lost its power stays for minutes
 		state.Answering = whole.answering
 	}
 	if len(whole.foreign) < len(was.foreign) {
@@ -178,9 +177,6 @@ func (p *probe) readFacts(ctx context.Context, was, f facts) (facts, error) {
 		if f.backup, err = p.host.Backup(ctx, conn, backupRuns); err != nil {
 			return f, err
 		}
-	}
-	if f.bypassed, err = p.findBypassed(ctx, c, f); err != nil {
-		return f, err
 	}
 	f.oldestLog = p.files.oldestLog(f)
 	gap, err := c.gapBetween(ctx, was, f)

@@ -56,7 +56,7 @@ func (s *seeder) Send(ctx context.Context, to io.Writer) error {
 	return s.db.with(ctx, func(c session, f facts) error {
 		var dir string
 		err := s.db.withoutHeartbeats(ctx, func() (err error) {
-			if err = cmp.Or(c.clonable(ctx), s.awaitCommits(ctx, c), s.refuseLoad(ctx, c)); err == nil {
+			if err = cmp.Or(c.clonable(ctx), s.awaitCommits(ctx, c)); err == nil {
 				dir, err = s.clone(ctx, c)
 			}
 			return err
@@ -66,9 +66,6 @@ func (s *seeder) Send(ctx context.Context, to io.Writer) error {
 		}
 		defer confine.To(s.o.Data).RemoveAll(filepath.Dir(dir))
 		failpoint.Reach("mysql.send.cloned")
-		if err := s.refuseLoad(ctx, c); err != nil { // one may have begun during the clone
-			return err
-		}
 		key, _ := c.Row(ctx, "SELECT 1 FROM performance_schema.keyring_keys LIMIT 1") // only for a message
 		h := header{mysqlbase.SizeOf(dir), f.set["version"], key != nil}
 		if err := confine.To(s.o.Data).Do(func() error { return pack(os.DirFS(dir), h, to) }); err != nil {
@@ -278,7 +275,7 @@ func extract(from io.Reader, entry *tar.Header, dir *os.Root) error {
 }
 
 func (s *seeder) Describe(ctx context.Context) (any, error) {
-	if err := s.db.with(ctx, func(c session, _ facts) error { return cmp.Or(c.clonable(ctx), s.refuseLoad(ctx, c)) }); err != nil { // a backup would lack those rows too
+	if err := s.db.with(ctx, func(c session, _ facts) error { return c.clonable(ctx) }); err != nil {
 		return nil, err
 	}
 	row, err := mysqlbase.Once(ctx, s.host.Session, "SELECT @@global.gtid_purged AS purged")
@@ -327,19 +324,6 @@ func (c session) compareBackup(ctx context.Context, holds, purged string) error 
 		return c.Exec(ctx, "SET GLOBAL gtid_purged = ?", "+"+unknown)
 	}
 	return nil
-}
-
-// refuseLoad fails while another session bypasses the binary log. A copy would have a dump's GTIDs
-// and only its first rows, and nothing would show that later.
-func (s *seeder) refuseLoad(ctx context.Context, c session) error {
-	rows, err := c.Rows(ctx, `SELECT processlist_id AS id FROM performance_schema.variables_by_thread JOIN performance_schema.threads USING (thread_id)
-		WHERE variable_name = 'sql_log_bin' AND variable_value = 'OFF' AND connection_type IS NOT NULL`)
-	for _, r := range rows {
-		if !s.host.Owns(r["id"], s.host.Find()) {
-			return fmt.Errorf("session %s on the primary has sql_log_bin = 0, as while a dump is loading, so a copy would miss its next writes; try again when that session has ended", r["id"])
-		}
-	}
-	return err
 }
 
 // Received implements [database.Seeder].

@@ -203,10 +203,21 @@ func (m *Machine) WhyNoCopy() error {
 		return fmt.Errorf("the data on %s were replaced or restored, and that server has not been promoted since; this node's data may be the only complete copy", primary.Node)
 	case primary.Gap && primary.Writable:
 		return fmt.Errorf("%s: %s; a rebuilt replica would miss writes unnoticed", primary.Node, primary.Breaks)
-	case m.replica.tables.missing > 0 && primary.Tables.Loader != "":
-		return fmt.Errorf("an administrator's session %s on %s may still be loading data with sql_log_bin = 0, which a copy would miss; try again when that session has ended", primary.Tables.Loader, primary.Node)
+	case m.findLoader() != "":
+		return fmt.Errorf("an administrator's session %s on %s may still be loading data with sql_log_bin = 0, "+
+			"which a copy would miss; try again when that session has ended", m.findLoader(), primary.Node)
 	}
 	return nil
+}
+
+// findLoader returns a session on the primary whose writes a copy may miss, or "". A primary that
+// can't show unlogged writes only guesses, so this replica must then be known to lack something.
+func (m *Machine) findLoader() string {
+	primary := m.Side(m.ledger.Data.Primary)
+	if primary.Doubts.Bypass.Serial == 0 && m.replica.tables.missing <= 0 && m.verification.Differs() == "" {
+		return ""
+	}
+	return cmp.Or(primary.Doubts.Loader, primary.Tables.Loader)
 }
 
 // WhyNoBackup says why a restored backup could not be compared with the primary.

@@ -29,22 +29,16 @@ type tableCount struct {
 	dbstate.Tables
 	process local.Process
 	ddl     map[string]string // the server's counters of such statements
-	admins  []string          // the sessions that could switch sql_log_bin off at the first count
 	busy    []string          // the sessions that may still be in the last DDL statement
 }
 
 // Tables returns [dbstate.State.Tables], and counts again when that is due. Many tables are counted
-// less often. It looks for a loader among the threads.
-func (h *Host) Tables(lane *runner.Lane, process local.Process, threads []map[string]string) dbstate.Tables {
+// less often.
+func (h *Host) Tables(lane *runner.Lane, process local.Process) dbstate.Tables {
 	every := time.Second/2 + time.Duration(h.tables.Last().Count)*5*time.Millisecond
 	t := InBackground(h.o.Log, lane, &h.tables, "count-tables", every, h.countTables)
 	if t.process != process {
 		return dbstate.Tables{}
-	}
-	for _, thread := range threads {
-		if thread["db"] != "" && slices.Contains(t.admins, thread["id"]) {
-			t.Loader = thread["id"]
-		}
 	}
 	return t.Tables
 }
@@ -70,9 +64,8 @@ func (h *Host) countTables(ctx context.Context) (tableCount, error) {
 		return t, err
 	}
 	threads, err1 := c.Rows(ctx, "SHOW FULL PROCESSLIST")
-	admins, err2 := c.Rows(ctx, "SELECT user FROM mysql.user WHERE super_priv = 'Y'")
-	after, err3 := c.number(ctx, heartbeatOnly)
-	t.Count, t.From, t.ddl, t.admins, t.busy = int(count), after+1, ddl, nil, nil
+	after, err2 := c.number(ctx, heartbeatOnly)
+	t.Count, t.From, t.ddl, t.busy = int(count), after+1, ddl, nil
 	for _, thread := range threads {
 		// MariaDB lists a table before CREATE TABLE ... SELECT is logged, and may show a stored function's
 		// statement meanwhile. A function can't commit. A dump can bring an old heartbeat back.
@@ -81,11 +74,8 @@ func (h *Host) countTables(ctx context.Context) (tableCount, error) {
 		if hidden || mayBeDDL.MatchString(thread["info"]) || after < max(t.To, 1) {
 			t.From, t.busy = 0, append(t.busy, thread["id"])
 		}
-		if slices.ContainsFunc(admins, func(a map[string]string) bool { return a["user"] == thread["user"] }) {
-			t.admins = append(t.admins, thread["id"])
-		}
 	}
-	return t, cmp.Or(err1, err2, err3)
+	return t, cmp.Or(err1, err2)
 }
 
 func (c *Session) number(ctx context.Context, query string) (uint64, error) {
