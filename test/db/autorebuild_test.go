@@ -83,15 +83,7 @@ func logIsMissingTwice(b *bed, former, primary string) {
 // onlyCopyMissesLog has a replica with a table of its own return when the primary has purged its log.
 // By then the primary has more tables, so only the note in the data directory shows the difference.
 func onlyCopyMissesLog(b *bed, primary, standby string) {
-	unlogged := func(statement string) {
-		if b.isMySQL() {
-			b.insist(standby, []string{"SET GLOBAL super_read_only = OFF", "SET sql_log_bin = 0", statement,
-				"SET GLOBAL super_read_only = ON"})
-		} else {
-			b.insist(standby, []string{"SET tx_read_only = 0", "SET sql_log_bin = 0", statement})
-		}
-	}
-	unlogged("CREATE TABLE shop.closing (id INT PRIMARY KEY)")
+	b.writeUnlogged(standby, "CREATE TABLE shop.closing (id INT PRIMARY KEY)")
 	b.tells(standby, string(problem.OnlyCopy))
 	b.heartbeats(primary, 2)
 	b.must(b.PowerOff(standby))
@@ -111,7 +103,7 @@ func onlyCopyMissesLog(b *bed, primary, standby string) {
 	if _, err := os.Stat(b.file(standby, "rebuilds")); err == nil {
 		b.t.Fatal("the only copy of a table is rebuilt")
 	}
-	unlogged("DROP TABLE shop.closing")
+	b.writeUnlogged(standby, "DROP TABLE shop.closing")
 	b.awaitAutomaticRebuild(standby)
 	b.rejoins(standby, primary)
 }

@@ -16,8 +16,11 @@ import (
 func TestLoading(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	playOn(t, 0, withBinaryLog, builtIn{}, scenario{name: "tables bypass the log", befall: inTurn(ddlRaisesNoAlarm, tablesBypassLog)})
-	playOn(t, 0, onMySQL, builtIn{}, scenario{name: "a dump sets gtid_purged", befall: inTurn(dumpSetsPurged, dumpStaysOnFormerPrimary)})
+	o := options{rebuilds: true}
+	playOn(t, 0, withBinaryLog, builtIn{},
+		scenario{name: "tables bypass the log", o: o, befall: inTurn(ddlRaisesNoAlarm, tablesBypassLog)})
+	playOn(t, 0, onMySQL, builtIn{},
+		scenario{name: "a dump sets gtid_purged", o: o, befall: inTurn(dumpSetsPurged, dumpStaysOnFormerPrimary)})
 }
 
 func ddlRaisesNoAlarm(b *bed, primary, standby string) {
@@ -33,9 +36,7 @@ func ddlRaisesNoAlarm(b *bed, primary, standby string) {
 
 // loadSlowly begins a load, and checks that no rebuild is possible before it has ended.
 func (b *bed) loadSlowly(primary, standby, cause string, statements ...string) {
-	if b.production != nil {
-		b.production.logHasGap = true
-	}
+	b.expectLogGap()
 	db := b.local(primary)
 	defer db.Close()
 	db.SetMaxOpenConns(1)
@@ -45,9 +46,8 @@ func (b *bed) loadSlowly(primary, standby, cause string, statements ...string) {
 	}
 	b.withoutStandby(primary, "during the load")
 	b.tells("arb", cause)
-	b.tells("arb", "solevip db rebuild "+group)
 	b.heartbeats(primary, 4)
-	b.failsWith(primary, cause, "switchover", group, "--to", standby)
+	b.noSwitchover(primary, standby, "during the load")
 	b.failsWith(standby, "try again when that session has ended", "db", "rebuild", group)
 	_, err := db.Exec("INSERT INTO c VALUES (1), (2), (3)")
 	b.must(err)
@@ -60,30 +60,31 @@ func (b *bed) failsWith(node, text string, args ...string) {
 	}
 }
 
-// recoversByRebuild checks that restarts change nothing, and that a rebuild brings the loaded rows.
-func (b *bed) recoversByRebuild(primary, standby, cause string) {
+// recoversByRebuild checks that the standby is rebuilt with the loaded rows, also if it crashes first.
+func (b *bed) recoversByRebuild(primary, standby string) {
 	b.signalServer(standby, syscall.SIGKILL)
 	b.must(b.SignalDaemon(standby, syscall.SIGKILL))
 	b.await("the daemon has ended", func() bool { return !b.Runs(standby) })
 	b.must(b.Respawn(standby))
 	b.must(b.up(standby))
-	b.heartbeats(primary, 3)
-	b.tells(standby, cause)
-	_ = b.command("arb", "db", "status") // for the log
-	b.needsCopy(primary, standby, "after a restart")
+	b.awaitAutomaticRebuild(standby)
+	b.rejoins(standby, primary)
+	b.switchover(standby)
+	b.takenBy(standby)
 	if rows, err := b.do(standby, "SELECT COUNT(*) FROM crm.c"); rows != "3" {
 		b.t.Fatalf("%s has %q of 3 loaded rows: %v", standby, rows, err)
 	}
 }
 
 func tablesBypassLog(b *bed, primary, standby string) {
-	b.loadSlowly(primary, standby, "lacks tables", "SET sql_log_bin = 0")
-	b.recoversByRebuild(primary, standby, "lacks tables")
+	b.loadSlowly(primary, standby, string(problem.DataDiffer), "SET sql_log_bin = 0")
+	b.recoversByRebuild(primary, standby)
 }
 
 func dumpSetsPurged(b *bed, primary, standby string) {
-	b.loadSlowly(primary, standby, "gtid_purged", "SET sql_log_bin = 0", "SET GLOBAL gtid_purged = '+11111111-1111-1111-1111-111111111111:1-3'")
-	b.recoversByRebuild(primary, standby, "gtid_purged")
+	b.loadSlowly(primary, standby, string(problem.DataDiffer), "SET sql_log_bin = 0",
+		"SET GLOBAL gtid_purged = '+11111111-1111-1111-1111-111111111111:1-3'")
+	b.recoversByRebuild(primary, standby)
 }
 
 var advisesRebuild = regexp.MustCompile(`db (rebuild|init)|needs a rebuild|rebuild (the|this)`)
