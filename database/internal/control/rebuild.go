@@ -151,8 +151,11 @@ func (m *Machine) whyKeepData(copyID string) string {
 }
 
 // lostTrustByLoad reports whether the primary's own writes explain why the ledger distrusts this copy.
+// After a dump that sets gtid_purged, the replica can't follow, so no comparison can show that.
 func (m *Machine) lostTrustByLoad() bool {
-	return m.verification.IsExplained() && m.verification.WasTrusted(m.viewForVerification())
+	v := m.viewForVerification()
+	isCutOffByLoad := m.whyNeedsRebuild() == logMissing && m.verification.HasLoadEnded(v)
+	return (m.verification.IsExplained() || isCutOffByLoad) && m.verification.WasTrusted(v)
 }
 
 // whyNoRebuild says what prevents an automatic rebuild, apart from the pause and other members'

@@ -142,6 +142,7 @@ func (s *State) judge(now time.Duration, v View) {
 	if serial := v.Doubts.Bypass.Serial; serial > s.quiet.serial || v.Doubts.Loader != "" {
 		s.quiet.serial, s.quiet.since = serial, now
 	}
+	s.quiet.hasLasted = s.isQuiet(now)
 	isUnexplained := func(d Difference) bool { return own.Bypass.Serial != 0 || !explains(theirs, d) }
 	switch s.explained = false; {
 	case s.saved.Differs == "" || s.saved.Unexplained || !s.isQuiet(now):

@@ -74,8 +74,9 @@ type State struct {
 	differsAt time.Duration
 	// quiet is the primary's newest bypass, and since when there was no other and no loader.
 	quiet struct {
-		serial uint64
-		since  time.Duration
+		serial    uint64
+		since     time.Duration
+		hasLasted bool // for [quietTime]
 	}
 	unexplainedSince time.Duration
 	explained        bool
@@ -140,6 +141,13 @@ func (s *State) IsUnexplained() bool { return s.saved.Unexplained }
 
 // IsExplained reports whether causes on the primary explain all differences, and have ended.
 func (s *State) IsExplained() bool { return s.explained }
+
+// HasLoadEnded reports whether the primary has bypassed its log since this copy was last found equal,
+// and has ceased to. It is false after a difference, which the load may not explain.
+func (s *State) HasLoadEnded(v View) bool {
+	bypass := v.Doubts.After(s.Report(true).ClearedFor(v.Primary)).Bypass
+	return bypass.Serial != 0 && bypass.Serial <= s.quiet.serial && s.quiet.hasLasted && s.saved.Differs == ""
+}
 
 // WasTrusted reports whether the ledger trusts this copy, or has ceased to under the present primary.
 func (s *State) WasTrusted(v View) bool { return v.Trusted || s.saved.TrustedUnder == v.Term }
