@@ -1,14 +1,18 @@
 package db_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
+	"time"
 
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/kit/tier"
 )
@@ -18,14 +22,14 @@ func TestSuspicions(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	playOn(t, onMySQL, onMariaDB, builtIn{}, scenario{name: "harmless statements, then an unlogged write",
-		o: options{rebuilds: true}, befall: inTurn(harmlessStatements, switchoverAfterUnloggedWrite)})
+		o: options{rebuilds: true, moderate: true}, befall: inTurn(harmlessStatements, switchoverAfterUnloggedWrite)})
 }
 
 // TestDifferences plays data that differ although the logs are equal.
 func TestDifferences(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	o := options{rebuilds: true}
+	o := options{rebuilds: true, moderate: true}
 	playOn(t, 0, withBinaryLog, builtIn{}, scenario{name: "an unlogged reload", o: o, befall: unloggedReload})
 	playOn(t, 0, withBinaryLog, builtIn{}, scenario{name: "a write on the replica", o: o, befall: replicaIsWritten})
 	// MySQL refuses that statement.
@@ -87,27 +91,43 @@ func switchoverAfterUnloggedWrite(b *bed, primary, standby string) {
 	b.hasInvoices(standby, "70")
 }
 
+// beginLoad runs statements with the log off. The session then keeps repeating the last one, which may
+// fail, until the result ends it with a further statement.
+func (b *bed) beginLoad(primary string, statements ...string) (finish func(last string)) {
+	b.expectLogGap()
+	loader := b.local(primary)
+	b.t.Cleanup(func() { loader.Close() })
+	loader.SetMaxOpenConns(1)
+	for _, text := range append([]string{"SET sql_log_bin = 0"}, statements...) {
+		_, err := loader.Exec(text)
+		b.must(err)
+	}
+	ctx, stop := context.WithCancel(b.t.Context())
+	var working sync.WaitGroup
+	b.t.Cleanup(working.Wait)
+	working.Go(func() {
+		for sleep.For(ctx, 5*time.Second); ctx.Err() == nil; sleep.For(ctx, 5*time.Second) {
+			_, _ = loader.Exec(statements[len(statements)-1])
+		}
+	})
+	return func(last string) {
+		stop()
+		working.Wait()
+		_, err := loader.Exec(last)
+		b.must(errors.Join(err, loader.Close()))
+	}
+}
+
 // unloggedReload restores a table as myloader does, so both servers keep the same number of tables.
 func unloggedReload(b *bed, primary, standby string) {
 	b.createInvoices(primary, standby)
-	b.expectLogGap()
-	loader := b.local(primary)
-	defer loader.Close()
-	loader.SetMaxOpenConns(1)
-	load := func(statements ...string) {
-		for _, text := range statements {
-			_, err := loader.Exec(text)
-			b.must(err)
-		}
-	}
-	load("SET sql_log_bin = 0", "USE shop", "DROP TABLE invoices",
+	finish := b.beginLoad(primary, "USE shop", "DROP TABLE invoices",
 		"CREATE TABLE invoices (id INT PRIMARY KEY, amount INT)", "INSERT INTO invoices VALUES (1, 100), (2, 200)")
 	b.withoutStandby(primary, "during the load")
 	b.tells(standby, "wait for the end of session")
 	b.heartbeats(primary, 15) // longer than the pause after a load
 	b.isNotRebuilt(standby, "during the load")
-	load("INSERT INTO invoices VALUES (3, 300)")
-	b.must(loader.Close())
+	finish("INSERT INTO invoices VALUES (3, 300)")
 
 	if _, err := os.Stat(b.awaitAutomaticRebuild(standby) + "/shop/invoices.ibd"); err != nil {
 		b.t.Errorf("the old data lack the table: %v", err)

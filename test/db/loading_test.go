@@ -16,7 +16,7 @@ import (
 func TestLoading(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	o := options{rebuilds: true}
+	o := options{rebuilds: true, moderate: true}
 	playOn(t, 0, withBinaryLog, builtIn{},
 		scenario{name: "tables bypass the log", o: o, befall: inTurn(ddlRaisesNoAlarm, tablesBypassLog)})
 	playOn(t, 0, onMySQL, builtIn{},
@@ -36,21 +36,15 @@ func ddlRaisesNoAlarm(b *bed, primary, standby string) {
 
 // loadSlowly begins a load, and checks that no rebuild is possible before it has ended.
 func (b *bed) loadSlowly(primary, standby, cause string, statements ...string) {
-	b.expectLogGap()
-	db := b.local(primary)
-	defer db.Close()
-	db.SetMaxOpenConns(1)
-	for _, text := range append(statements, "CREATE DATABASE crm", "USE crm", "CREATE TABLE c (id INT PRIMARY KEY)") {
-		_, err := db.Exec(text)
-		b.must(err)
-	}
+	finish := b.beginLoad(primary, append(statements, "CREATE DATABASE crm", "USE crm",
+		"CREATE TABLE c (id INT PRIMARY KEY)", "INSERT INTO c VALUES (1)")...)
 	b.withoutStandby(primary, "during the load")
 	b.tells("arb", cause)
 	b.heartbeats(primary, 4)
 	b.noSwitchover(primary, standby, "during the load")
 	b.failsWith(standby, "try again when that session has ended", "db", "rebuild", group)
-	_, err := db.Exec("INSERT INTO c VALUES (1), (2), (3)")
-	b.must(err)
+	b.isNotRebuilt(standby, "during the load")
+	finish("INSERT INTO c VALUES (2), (3)")
 }
 
 func (b *bed) failsWith(node, text string, args ...string) {
@@ -77,12 +71,12 @@ func (b *bed) recoversByRebuild(primary, standby string) {
 }
 
 func tablesBypassLog(b *bed, primary, standby string) {
-	b.loadSlowly(primary, standby, string(problem.DataDiffer), "SET sql_log_bin = 0")
+	b.loadSlowly(primary, standby, string(problem.DataDiffer))
 	b.recoversByRebuild(primary, standby)
 }
 
 func dumpSetsPurged(b *bed, primary, standby string) {
-	b.loadSlowly(primary, standby, string(problem.DataDiffer), "SET sql_log_bin = 0",
+	b.loadSlowly(primary, standby, "no longer has the log",
 		"SET GLOBAL gtid_purged = '+11111111-1111-1111-1111-111111111111:1-3'")
 	b.recoversByRebuild(primary, standby)
 }

@@ -120,7 +120,8 @@ gtid_strict_mode
 sync_binlog = 1
 slave_net_timeout = 10
 rpl_semi_sync_master_timeout = 31536000000
-rpl_semi_sync_master_wait_point = AFTER_SYNC`)
+rpl_semi_sync_master_wait_point = AFTER_SYNC
+`+mariadbd.Signals)
 	s.hostDirs, s.cancelCommits, s.cancelDiverges = []string{filepath.Join(program, "../..")}, true, true
 	return s
 }

@@ -140,7 +140,7 @@ func (s *site) upgradeAndOperate() {
 }
 
 // stepsAfterUpgrade are the problems with which an upgraded pair asks for a command.
-var stepsAfterUpgrade = []api.Code{problem.DatabaseOpenEverywhere, problem.ReplicationUnprotected}
+var stepsAfterUpgrade = []api.Code{problem.DatabaseOpenEverywhere, problem.ReplicationUnprotected, problem.SignalOff}
 
 // runCommandsAfterUpgrade types the commands that the status prints, on the standby first. A
 // restart of MariaDB's primary moves the group, so the last step moves it back.
