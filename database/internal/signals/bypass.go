@@ -82,7 +82,7 @@ func (r *reading) followSuspects(ctx context.Context, seen sighting, isSet bool,
 		r.report(&r.out.Bypassed, r.was.At-seen.longest)
 	}
 	r.next.Suspects = map[string]suspect{}
-	var writers []string
+	var active []string
 	for id, session := range sessions {
 		s, isKnown := r.was.Suspects[id]
 		if !session.hasCounters {
@@ -105,18 +105,18 @@ func (r *reading) followSuspects(ctx context.Context, seen sighting, isSet bool,
 			r.report(&r.out.Bypassed, s.Since)
 		}
 		if writes && (isEvident || s.IsOff || session.isOff) {
-			s.WroteAt, writers = r.next.At, append(writers, id)
+			s.WroteAt, active = r.next.At, append(active, id)
 		}
 		r.next.Suspects[id] = r.advance(s, session, isSet || !isKnown, isSettled)
 	}
 	for id, s := range r.was.Suspects {
-		if _, lives := sessions[id]; !lives && (hasWritten || s.WroteAt != 0) { // it may have committed last
+		if _, remains := sessions[id]; !remains && (hasWritten || s.WroteAt != 0) { // it may have committed last
 			r.report(&r.out.Bypassed, s.Since)
 		}
 	}
 	r.chooseLoader()
 	if isSettled {
-		r.proveBypass(ctx, sessions, writers)
+		r.proveBypass(ctx, sessions, active)
 	}
 	if isSet && isSettled && len(r.next.Suspects) == 0 { // all writes up to now are accounted for
 		return now, nil

@@ -15,11 +15,11 @@ const proofTime = 250 * time.Millisecond
 // proveBypass looks for a statement that has affected rows while its session's log was off. The rows
 // of a temporary table are in no log anyway, so a table of that name must have been written since.
 // A failure only leaves the bypass unproved.
-func (r *reading) proveBypass(ctx context.Context, sessions map[string]*session, writers []string) {
+func (r *reading) proveBypass(ctx context.Context, sessions map[string]*session, active []string) {
 	ctx, cancel := context.WithTimeout(ctx, proofTime)
 	defer cancel()
 	tried := map[[2]string]bool{}
-	for _, id := range writers {
+	for _, id := range active {
 		s := r.next.Suspects[id]
 		if s.Unlogged < 0 || !s.IsOff && sessions[id].counters.Rows == 0 {
 			continue
