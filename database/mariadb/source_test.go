@@ -11,16 +11,9 @@ import (
 func newComparedPair(t *testing.T) differences.Pair {
 	a, b := newPair(t)
 	return differences.Pair{
-		Primary: differences.Server{Driver: a.Server, Socket: a.o.Socket},
-		Replica: differences.Server{Driver: b.Server, Socket: b.o.Socket},
+		Primary: differences.Server{Driver: a.Server, Socket: a.o.Socket, Peer: a.peer},
+		Replica: differences.Server{Driver: b.Server, Socket: b.o.Socket, Peer: b.peer},
 		MariaDB: true,
-		Swap: func() {
-			must(t, a.Demote(a.ctx(), true))
-			_, err := b.CatchUp(b.ctx())
-			must(t, err)
-			must(t, b.Promote(b.ctx(), false))
-			must(t, a.Follow(a.ctx(), b.peer, true))
-		},
 	}
 }
 

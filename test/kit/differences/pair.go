@@ -25,14 +25,13 @@ const patience = 4 * time.Minute
 type Server struct {
 	database.Driver
 	Socket string // at which root needs no password
+	Peer   dbstate.Peer
 }
 
 // Pair is a primary and its standby.
 type Pair struct {
 	Primary, Replica Server
 	MariaDB          bool
-	// Swap makes the replica the primary, and the other way round.
-	Swap func()
 }
 
 // lab is a pair during one test.

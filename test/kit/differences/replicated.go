@@ -1,6 +1,7 @@
 package differences
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"strings"
@@ -98,12 +99,11 @@ var replicatedOnMySQL = []string{
 }
 
 // IgnoresWhatReplicates runs all kinds of statements on the primary, and requires that no comparison
-// finds a difference, before and after a switchover.
+// finds a difference, also after a switchover and after a rebuild.
 func IgnoresWhatReplicates(t *testing.T, p Pair) {
 	l := newLab(t, p)
 	l.admin.do("SET GLOBAL event_scheduler = ON")
 	l.connect(p.Replica, "root").do("SET GLOBAL time_zone = '+09:00', sql_select_limit = 1, sql_mode = 'ANSI'")
-	defer func() { l.connect(p.Replica, "root").do("SET GLOBAL sql_select_limit = DEFAULT, sql_mode = DEFAULT") }()
 	var wide []string
 	for i := range 1000 {
 		wide = append(wide, fmt.Sprintf("a_rather_long_name_%d TINYINT DEFAULT 1", i))
@@ -120,12 +120,29 @@ func IgnoresWhatReplicates(t *testing.T, p Pair) {
 	l.swap()
 	l.admin.do("ALTER DEFINER = ann EVENT same.dumped ENABLE", "INSERT INTO same.t (a) VALUES ('later')")
 	l.requireEqual()
+	if !l.MariaDB {
+		l.admin.do("ALTER TABLE same.old ENGINE = InnoDB") // a clone copies no other rows
+	}
+	l.rebuild()
+	l.requireEqual()
 }
 
 func (l *lab) swap() {
-	l.Swap()
+	ctx := l.t.Context()
+	l.must(l.Primary.Demote(ctx, true))
+	_, err := l.Replica.CatchUp(ctx)
+	l.must(err)
+	l.must(l.Replica.Promote(ctx, false))
 	l.Primary, l.Replica = l.Replica, l.Primary
+	l.must(l.Replica.Follow(ctx, l.Primary.Peer, true))
 	l.admin = l.connect(l.Primary, "root")
+}
+
+func (l *lab) rebuild() {
+	var stream bytes.Buffer
+	l.must(l.Primary.Send(l.t.Context(), &stream))
+	l.must(l.Replica.Replace(l.t.Context(), &stream))
+	l.must(l.Replica.Follow(l.t.Context(), l.Primary.Peer, true))
 }
 
 func (l *lab) requireEqual() {
