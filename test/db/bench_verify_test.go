@@ -40,7 +40,7 @@ func BenchmarkVerify(b *testing.B) {
 	b.Run("rows", func(t *testing.B) {
 		for t.Loop() {
 			size := cmp.Or(*megabytes*megabyte, largeSize)
-			v := newVerifyBed(t, size, func(b *bed) {
+			v := newVerifyBed(t, options{measured: true, size: size}, func(b *bed) {
 				b.fillForWorkload(members[0])
 				b.fillQuickly(narrowTable("small", 10_000), narrowTable("narrow", 1_000_000))
 			})
@@ -54,7 +54,9 @@ func BenchmarkVerify(b *testing.B) {
 	})
 	b.Run("tables", func(t *testing.B) {
 		for t.Loop() {
-			v := newVerifyBed(t, largeSize, func(b *bed) { b.fillQuickly(smallTables("many", *benchTables)...) })
+			v := newVerifyBed(t, options{}, func(*bed) {}) // in memory, which spares pt-table-checksum its syncs
+			v.size = largeSize                             // for the patience
+			v.createSmallTables("many", *benchTables)
 			v.race(&times, fmt.Sprintf("%d tables of 10 rows", *benchTables), "many", 1, true)
 		}
 	})
@@ -71,27 +73,28 @@ func narrowTable(schema string, rows int) []string {
 			"left(repeat(md5(-seq), 2), 59) FROM seq_1_to_", rows)}
 }
 
-// smallTables returns a batch of statements for each table.
-func smallTables(schema string, count int) [][]string {
-	batches := [][]string{{"CREATE SCHEMA " + schema}}
-	for i := range count {
-		batches = append(batches, []string{"USE " + schema, fmt.Sprintf(
-			"CREATE TABLE t%d (id int PRIMARY KEY, name varchar(40), amount decimal(9, 2), at datetime) "+
-				"SELECT seq AS id, md5(seq) AS name, seq / 4 AS amount, now() AS at FROM seq_1_to_10", i)})
-	}
-	return batches
+// fillQuickly gives the first server data before db init, without a log.
+func (b *bed) fillQuickly(statements ...[]string) {
+	options := []string{"--skip-log-bin", "--skip-log-slave-updates", "--innodb-doublewrite=0",
+		"--innodb-flush-log-at-trx-commit=0"}
+	b.runAlone(members[0], options, slices.Concat(statements...))
 }
 
-// fillQuickly gives the first server data before db init, without a log or a sync.
-func (b *bed) fillQuickly(batches ...[]string) {
-	defer b.timed("filled")()
-	options := []string{"--skip-log-bin", "--skip-log-slave-updates", "--innodb-doublewrite=0",
-		"--innodb-flush-log-at-trx-commit=0", "--innodb-flush-method=nosync", "--debug-no-sync"}
-	b.whileAlone(members[0], options, func() {
-		for some := range slices.Chunk(batches, 500) {
-			b.mustDo(members[0], slices.Concat(some...)...)
+// createSmallTables replicates them, because mariadb-backup would need a file descriptor for each.
+func (v verifyBed) createSmallTables(schema string, count int) {
+	defer v.timed("created the tables")()
+	const batch = 500
+	v.mustDo(v.primary, "CREATE SCHEMA "+schema)
+	for first := 0; first < count; first += batch {
+		statements := []string{"USE " + schema}
+		for i := first; i < min(first+batch, count); i++ {
+			statements = append(statements, fmt.Sprintf(
+				"CREATE TABLE t%d (id int PRIMARY KEY, name varchar(40), amount decimal(9, 2), at datetime) "+
+					"SELECT seq AS id, md5(seq) AS name, seq / 4 AS amount, now() AS at FROM seq_1_to_10", i))
 		}
-	})
+		v.mustDo(v.primary, statements...)
+	}
+	v.awaitApplied(v.primary)
 }
 
 // withoutBackgroundPass keeps the daemon's own comparisons out of the measurements.
@@ -107,8 +110,8 @@ type verifyBed struct {
 	primary, standby string
 }
 
-func newVerifyBed(t testing.TB, size int64, fill func(*bed)) verifyBed {
-	b := newMachines(t, withoutBackgroundPass{}, options{measured: true, size: size})
+func newVerifyBed(t testing.TB, o options, fill func(*bed)) verifyBed {
+	b := newMachines(t, withoutBackgroundPass{}, o)
 	fill(b)
 	b.must(b.by.pair(b))
 	b.must(b.by.paired(b))
