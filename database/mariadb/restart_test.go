@@ -28,13 +28,13 @@ func TestSetupThatEndsHalfWay(t *testing.T) {
 	if err != nil || !slices.ContainsFunc(contents, func(c database.Content) bool { return c.Name == "shop" && c.Bytes > 0 }) {
 		t.Errorf("contents: %v, %v", contents, err)
 	}
-	if steps, err := a.Setup(a.ctx(), Plan{Managed: true, Replaced: true}); err != nil || len(steps) != 1 {
-		t.Errorf("a server that gets a copy needs only its file: %v, %v", steps, err)
+	if steps, err := a.Setup(a.ctx(), Plan{Managed: true, Replaced: true}); err != nil || len(steps) != 2 {
+		t.Errorf("a server that gets a copy needs only its option files: %v, %v", steps, err)
 	}
 
 	steps, err := a.Setup(a.ctx(), plan)
 	must(t, err)
-	write, restart, last := steps[0], steps[1], steps[len(steps)-1]
+	write, restart, last := steps[0], steps[2], steps[len(steps)-1]
 	must(t, write.Do(a.ctx()))
 	must(t, os.WriteFile(a.o.Settings, []byte("[mariadbd]\nlog_bin = /nowhere/binlog\n"), 0o644))
 	if err := restart.Do(a.ctx()); err == nil {
