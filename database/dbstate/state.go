@@ -102,6 +102,8 @@ type Replay struct {
 	// Refused says that somebody has started replay, and a setting of solevip's has stopped it. Fix
 	// then starts it again, and changes nothing else.
 	Refused bool
+	// Conflict says that replay has stopped, because a row or a table isn't as it was on the primary.
+	Conflict bool
 }
 
 // Process is what the machine knows of a server that doesn't answer.

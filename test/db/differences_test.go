@@ -31,6 +31,7 @@ func TestDifferences(t *testing.T) {
 	t.Parallel()
 	o := options{rebuilds: true, moderate: true}
 	playOn(t, 0, withBinaryLog, builtIn{}, scenario{name: "an unlogged reload", o: o, befall: unloggedReload})
+	playOn(t, 0, withBinaryLog, builtIn{}, scenario{name: "a loaded row is changed", o: o, befall: loadedRowIsChanged})
 	playOn(t, 0, withBinaryLog, builtIn{}, scenario{name: "a write on the replica", o: o, befall: replicaIsWritten})
 	// MySQL refuses that statement.
 	playOn(t, 0, onMariaDB, builtIn{}, scenario{name: "a column of UUIDs", o: o, befall: uuidColumnIsAdded})
@@ -137,6 +138,17 @@ func unloggedReload(b *bed, primary, standby string) {
 	b.must(b.PowerOff(primary))
 	b.takenBy(standby)
 	b.hasInvoices(standby, "600")
+}
+
+// loadedRowIsChanged stops the standby's replay before any comparison can end.
+func loadedRowIsChanged(b *bed, primary, standby string) {
+	b.createInvoices(primary, standby)
+	b.expectLogGap()
+	b.insist(primary, []string{"SET sql_log_bin = 0", "REPLACE INTO shop.invoices (id, amount) VALUES (4, 1)"})
+	b.insist(primary, []string{"UPDATE shop.invoices SET amount = 40 WHERE id = 4"})
+	b.awaitAutomaticRebuild(standby)
+	b.rejoins(standby, primary)
+	b.hasInvoices(standby, "100")
 }
 
 func uuidColumnIsAdded(b *bed, primary, standby string) {

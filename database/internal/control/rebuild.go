@@ -96,7 +96,7 @@ func (m *Machine) whyNeedsRebuild() rebuildCause {
 		return m.rebuild.runningCause
 	case s.Rebuild.RewindInterrupted || m.RewindLostItsSource():
 		return rewindInterrupted
-	case s.Up && m.verification.IsExplained():
+	case s.Up && (m.verification.IsExplained() || s.Replay.Conflict && m.verification.MayExplainConflict()):
 		return dataDiffer
 	case s.Up && !m.isReplicating() && r.primary == m.ledger.Data.Primary && r.copyID == s.Copy:
 		return r.cause
@@ -154,8 +154,9 @@ func (m *Machine) whyKeepData(copyID string) string {
 // After a dump that sets gtid_purged, the replica can't follow, so no comparison can show that.
 func (m *Machine) lostTrustByLoad() bool {
 	v := m.viewForVerification()
-	isCutOffByLoad := m.whyNeedsRebuild() == logMissing && m.verification.HasLoadEnded(v)
-	return (m.verification.IsExplained() || isCutOffByLoad) && m.verification.WasTrusted(v)
+	cause := m.whyNeedsRebuild()
+	isExplained := m.verification.IsExplained() || cause == dataDiffer && m.verification.MayExplainConflict()
+	return (isExplained || cause == logMissing && m.verification.HasLoadEnded(v)) && m.verification.WasTrusted(v)
 }
 
 // whyNoRebuild says what prevents an automatic rebuild, apart from the pause and other members'

@@ -49,7 +49,7 @@ func (m *Machine) viewForVerification() verification.View {
 	g, primary := m.ledger, m.Side(m.ledger.Data.Primary)
 	return verification.View{
 		Primary: primary.Node, Epoch: g.Data.Epoch, Term: fmt.Sprint(primary.Node, "/", g.Data.GivenUp),
-		RunID: primary.RunID, IsPrimary: g.isPrimary(), Doubts: primary.Doubts,
+		RunID: primary.RunID, IsPrimary: g.isPrimary(), Doubts: primary.Doubts, Replicates: m.isReplicating(),
 		Trusted: g.Data.Primary != "" && m.server.Up && g.Data.Trusts(g.Self, m.server.Copy),
 		Ready: m.WhyNotVerify() == nil && primary.Verification.Able && primary.Fresh && primary.Up && !primary.Gap &&
 			m.rebuild.runningCause == "",

@@ -20,6 +20,9 @@ const smallBacklog = 4 << 20
 // slowDDL matches statements whose size in the log says nothing about how long they take.
 var slowDDL = regexp.MustCompile(`(?is)^(\s|/\*.*?\*/)*(ALTER|OPTIMIZE|REPAIR|CREATE\s+(\w+\s+)?INDEX)\b`)
 
+// conflictErrors are a missing row, a duplicate key, a missing parent row, table and schema.
+var conflictErrors = []string{errRowMissing, "1062", "1452", "1146", "1049"}
+
 // Replay says what a promotion would find on a replica, from its status and its process list.
 // Paused says that the SQL thread was stopped without an error, and can be started again.
 func Replay(status map[string]string, threads []map[string]string, paused bool) (r dbstate.Replay) {
@@ -30,6 +33,7 @@ func Replay(status map[string]string, threads []map[string]string, paused bool) 
 	if r.Blocked = BlockedApplier(threads); paused {
 		r.Blocked, r.Paused = "the replication SQL thread was stopped", true
 	}
+	r.Conflict = slices.Contains(conflictErrors, status["last_sql_errno"])
 	bytes, known := unappliedBytes(status)
 	r.SmallBacklog = known && bytes <= smallBacklog
 	return r

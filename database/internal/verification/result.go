@@ -1,6 +1,7 @@
 package verification
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -143,6 +144,12 @@ func (s *State) judge(now time.Duration, v View) {
 		s.quiet.serial, s.quiet.since = serial, now
 	}
 	s.quiet.hasLasted = s.isQuiet(now)
+	if s.bypassSeenAt = cmp.Or(s.bypassSeenAt, now); theirs.Bypass.Serial == 0 {
+		s.bypassSeenAt = 0
+	}
+	if v.Replicates {
+		s.replayedAt = now
+	}
 	isUnexplained := func(d Difference) bool { return own.Bypass.Serial != 0 || !explains(theirs, d) }
 	switch s.explained = false; {
 	case s.saved.Differs == "" || s.saved.Unexplained || !s.isQuiet(now):

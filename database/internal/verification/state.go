@@ -78,8 +78,11 @@ type State struct {
 		since     time.Duration
 		hasLasted bool // for [quietTime]
 	}
-	unexplainedSince time.Duration
-	explained        bool
+	// bypassSeenAt is when the primary's present bypass was first reported, and replayedAt when this
+	// replica last replicated.
+	bypassSeenAt, replayedAt time.Duration
+	unexplainedSince         time.Duration
+	explained                bool
 }
 
 // View is what the keeper's machine knows of the group.
@@ -94,6 +97,8 @@ type View struct {
 	Doubts dbstate.Doubts
 	// Trusted says that the ledger trusts this node's copy.
 	Trusted bool
+	// Replicates says that this replica receives and replays the primary's log.
+	Replicates bool
 	// Ready says that this replica and the primary can be compared now.
 	Ready bool
 	// Background says that the background pass may run.
@@ -147,6 +152,14 @@ func (s *State) IsExplained() bool { return s.explained }
 func (s *State) HasLoadEnded(v View) bool {
 	bypass := v.Doubts.After(s.Report(true).ClearedFor(v.Primary)).Bypass
 	return bypass.Serial != 0 && bypass.Serial <= s.quiet.serial && s.quiet.hasLasted && s.saved.Differs == ""
+}
+
+// MayExplainConflict reports whether a load that has ended explains why replay has stopped, as when a
+// client changes a loaded row. That replica can't be compared any more. So it must have replicated
+// until the load, and the load must explain whatever was found by then.
+func (s *State) MayExplainConflict() bool {
+	replayedUntilLoad := s.replayedAt != 0 && s.bypassSeenAt != 0 && s.replayedAt+explainTime >= s.bypassSeenAt
+	return replayedUntilLoad && s.quiet.hasLasted && !s.saved.Unexplained && s.unexplainedSince == 0
 }
 
 // WasTrusted reports whether the ledger trusts this copy, or has ceased to under the present primary.
