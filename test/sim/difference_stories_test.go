@@ -167,6 +167,11 @@ func (p duo) takePrimaryOutOfService() {
 	p.setOutOfService(p.primary.n, true)
 	p.awaits("another server serves", func() bool { return p.d.record.Data.Primary != p.primary.n.name })
 	p.setOutOfService(p.primary.n, false)
+	// The move may come between the rebuilds of two replicas. Then the cause is on a former primary.
+	p.runTo(p.now + 15*time.Second)
+	if slices.ContainsFunc(p.d.servers, func(s *Server) bool { return s.known == s.copy }) {
+		p.operatorRebuilds()
+	}
 }
 
 func (p duo) restartPrimarysDaemon() { p.restartDaemon(p.primary) }
