@@ -57,6 +57,9 @@ var flaws = []flaw{
 				s.damage(archiveTable)
 			}
 		}},
+	{name: "Signals misses a restart", promise: "Signals", method: "Signals", skips: true},
+	{name: "Signals takes ordinary work for a bypass", promise: "Signals", method: "CommitHeartbeat",
+		after: func(s *Server) { s.countBypass(false) }},
 	{name: "Kill does nothing", promise: "Kill", method: "Kill", skips: true},
 	{name: "AwaitExit doesn't wait", promise: "Kill", method: "AwaitExit", skips: true},
 	{name: "AwaitExit succeeds without a server", promise: "Kill", method: "AwaitExit", hides: true},
@@ -245,6 +248,11 @@ type flawedWatch struct {
 
 func (w flawedWatch) AwaitApplied(ctx context.Context) error {
 	return w.f.do("AwaitApplied", func() error { return w.StandbyWatch.AwaitApplied(ctx) })
+}
+
+func (f flawed) Signals(ctx context.Context, token string) (s dbstate.Signals, err error) {
+	err = f.do("Signals", func() (err error) { s, err = f.statements.Signals(ctx, token); return err })
+	return s, err
 }
 
 func (f flawed) Source() verify.Source { return flawedSource{f.statements.Source(), f} }
