@@ -11,10 +11,12 @@ import (
 // Stories about servers that differ at the same place in the log, or only seem to. No operator helps
 // until a story says so.
 
-// comparing has the default settings, with two members for even seeds and three for odd ones.
+// comparing has the default settings, with two members for odd seeds and three for even ones.
 var comparing = spoilable(observed, goesAlone, func(p *Plan) {
-	p.Members, p.Rewinds, p.AloneAfter = 2+int(p.Seed%2), false, defaultAloneAfter
+	p.Members, p.Rewinds, p.AloneAfter = 3-int(p.Seed%2), false, defaultAloneAfter
 })
+
+var comparingThree = under(fenced, comparing.bend, three)
 
 // duo is the primary and its standby when a story begins.
 type duo struct {
@@ -395,6 +397,10 @@ var differenceStories = []story{
 	{"a damaged primary gets an unlogged write", comparing, ofDuo(writeAndDamage)},
 	{"a crash damages the primary before the rebuild", comparing, ofDuo(crashesBeforeRebuild)},
 	{"a replica with a row of its own is promoted", comparing, ofDuo(promotedWithOwnRow)},
+
+	// The quick tier plays only the first seed, which is a pair's.
+	{"a long load, with three members", comparingThree, ofDuo(longLoad)},
+	{"a crash damages the standby of three members", comparingThree, ofDuo(crashDamages)},
 }
 
-func TestDifferences(t *testing.T) { playAll(t, differenceStories, storySeeds(2)) }
+func TestDifferences(t *testing.T) { playAll(t, differenceStories, storySeeds(1)) }
