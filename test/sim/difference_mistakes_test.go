@@ -75,7 +75,7 @@ var differenceMistakes = []mistake{
 	differenceMistake("a new daemon misses the earlier signals", ofDuo(whileDaemonIsAway),
 		edit{"database/signals.go", "\tsignals, err :=", "if planted {\n token = \"\"\n}\n\tsignals, err :="}),
 	differenceMistake("an explained difference is left to the operator", heals(quietWrite, nothingElse),
-		skipped(rebuildFile, "case ", "s.Up && m.verification.IsExplained()")),
+		skipped(rebuildFile, "case ", "s.Up && (m.verification.IsExplained()")),
 	differenceMistake("a third member's difference raises no alarm", silentDamage(theStandby),
 		edit{"daemon/internal/alert/dangers.go", "&& !differs &&", "&& (planted || !differs) &&"}),
 }
