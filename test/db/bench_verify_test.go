@@ -20,8 +20,9 @@ import (
 var benchTables = flag.Int("db.tables", 20_000, "how many small tables the benchmark compares")
 
 const (
-	// checksumLimit is how long pt-table-checksum may run. The ratio is then a lower bound.
-	checksumLimit = 10 * time.Minute
+	// pt-table-checksum is stopped after so many times db verify's time, but no earlier than this. The ratio
+	// is then a lower bound.
+	checksumFactor, checksumTime = 10, time.Minute
 
 	backgroundOn, backgroundOff = "verify_in_background: true", "verify_in_background: false"
 
@@ -123,11 +124,11 @@ func newVerifyBed(t testing.TB, o options, fill func(*bed)) verifyBed {
 
 // race has the two programs compare a schema in turns. A first run fills the caches for both.
 func (v verifyBed) race(table *figures.Table, row, schema string, rounds int, hasGoal bool) {
-	_, peaks := v.timeVerify(schema)
+	first, peaks := v.timeVerify(schema)
 	var ours, theirs []float64
 	bound := ""
 	for range rounds {
-		took, ended := v.timeChecksum(schema)
+		took, ended := v.timeChecksum(schema, max(checksumFactor*first, checksumTime))
 		if theirs = append(theirs, took.Seconds()); !ended {
 			bound = "> "
 		}
@@ -173,8 +174,8 @@ func (v verifyBed) timeVerify(schema string) (took time.Duration, peaks map[stri
 
 // timeChecksum runs pt-table-checksum on its defaults, but for the check that refuses a replica which
 // logs rows. It exits with 0 only if it has found the replica, and has compared every table.
-func (v verifyBed) timeChecksum(schema string) (took time.Duration, ended bool) {
-	ctx, cancel := context.WithTimeout(v.t.Context(), checksumLimit)
+func (v verifyBed) timeChecksum(schema string, limit time.Duration) (took time.Duration, ended bool) {
+	ctx, cancel := context.WithTimeout(v.t.Context(), limit)
 	defer cancel()
 	n, _ := lab.NodeNamed(v.primary)
 	began := time.Now()
