@@ -74,6 +74,8 @@ type Verification struct {
 	Percent int  `json:"percent,omitempty"`
 	// Failed is why the last comparison did not finish, or "".
 	Failed string `json:"failed,omitempty"`
+	// KeepsFailing says that several have failed in a row, as on a server without a free connection.
+	KeepsFailing bool `json:"keeps_failing,omitempty"`
 }
 
 // ClearedFor returns the serial of a primary's doubts up to which the replica was found equal.

@@ -21,6 +21,9 @@ func findBypass(w, r Side) Reason {
 // It is no obstacle to a failover. Members that can't compare have nothing to wait for.
 func (p Pair) FindDoubt() Reason {
 	w, r := p.Primary, p.Standby
+	if r.Verification.KeepsFailing { // most restarts are clean, and a full primary may need the move
+		w.Doubts.Restart, r.Doubts.Restart = dbstate.Doubt{}, dbstate.Doubt{}
+	}
 	cause := describeDoubts(w.Node, w.Doubts.After(r.Verification.ClearedFor(w.Node)))
 	if cause == "" {
 		cause = describeDoubts(r.Node, r.Doubts)

@@ -156,7 +156,8 @@ func Parse(text string) (Facts, bool) {
 func (f Facts) Gist() string {
 	f.Applied, f.Received, f.Position, f.Replication = min(f.Applied, 1), 0, "", nil
 	f.Tables, f.Slots = dbstate.Tables{}, f.Slots.withoutPositions()
-	f.Verification = dbstate.Verification{ClearedWith: f.Verification.ClearedWith, Cleared: f.Verification.Cleared}
+	v := f.Verification
+	f.Verification = dbstate.Verification{ClearedWith: v.ClearedWith, Cleared: v.Cleared, KeepsFailing: v.KeepsFailing}
 	if f.CheckAge = min(f.CheckAge, 1); f.CheckAge == 0 {
 		f.Check = 0
 	}

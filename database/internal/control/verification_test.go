@@ -77,6 +77,7 @@ func (p *player) reportVerification() {
 	p.report("cleared", shown(f.Verification.Cleared))
 	p.report("equal at", shown(uint64(f.Verification.EqualAt)))
 	p.report("comparison failed", f.Verification.Failed)
+	p.report("comparisons keep failing", map[bool]string{true: "yes"}[f.Verification.KeepsFailing])
 	p.report("own doubts", shown(f.Doubts.Newest()))
 	if p.m.ledger.hasStandby() {
 		p.report("a switchover waits", strings.TrimPrefix(fmt.Sprint(p.m.WhyUnverified(p.now, "db2", true)), "<nil>"))

@@ -126,7 +126,7 @@ func (s *State) finishRunning(now time.Duration, r Result) {
 
 func (s *State) clearDoubts(t ticket) {
 	s.saved.Cleared = max(s.Report(true).ClearedFor(t.primary), t.primarySerial)
-	s.saved.ClearedWith, s.saved.Own, s.failed = t.primary, s.saved.Own.After(t.ownSerial), ""
+	s.saved.ClearedWith, s.saved.Own, s.failed, s.failures = t.primary, s.saved.Own.After(t.ownSerial), "", 0
 }
 
 // RecordVouch takes an operator's word that this copy has all that the primary has now.

@@ -130,11 +130,14 @@ func (s *State) RecordRebuild(primary string, doubts dbstate.Doubts, fromBackup 
 	}
 }
 
+// manyFailures take some seconds, which is longer than a reload of the primary's daemon.
+const manyFailures = 4
+
 // Report returns what the other members must know.
 func (s *State) Report(able bool) dbstate.Verification {
 	return dbstate.Verification{
 		Able: able, ClearedWith: s.saved.ClearedWith, Cleared: s.saved.Cleared, EqualAt: s.saved.EqualAt,
-		Running: s.running != Job{}, Percent: s.percent, Failed: s.failed,
+		Running: s.running != Job{}, Percent: s.percent, Failed: s.failed, KeepsFailing: s.failures >= manyFailures,
 	}
 }
 
