@@ -87,7 +87,8 @@ func (s *Server) load(long time.Duration, proved bool) {
 			s.loader = ""
 		default:
 			s.writeUnlogged(proved)
-			w.after(min(end-w.now, time.Duration(w.reads.Int64N(int64(6*time.Second)))), write)
+			pause := []time.Duration{500 * time.Millisecond, 7 * time.Second, 13 * time.Second}[w.reads.IntN(3)]
+			w.after(min(end-w.now, pause), write)
 		}
 	}
 	write()
