@@ -27,6 +27,8 @@ var (
 	figure    = regexp.MustCompile(`\b[0-9A-F]+/[0-9A-F]+\b|<?\b\d[\w.:+-]*( (ms|s|min|[kKMG]i?B)\b)?`)
 	finding   = regexp.MustCompile(`(?m)^\S.*(\n .*)*`)
 	dbProblem = regexp.MustCompile(`\n  ! .*(\n    .*)*`)
+
+	comparisonLine = regexp.MustCompile(`\n  data on .*`)
 )
 
 // block is a code block of the page: commands (sh), or a prompt and its output (console).
@@ -134,6 +136,7 @@ func excerpt(command, out string, texts []string) string {
 	case "solevip status":
 		out, _, _ = strings.Cut(out, "\n\n")
 	case "solevip db status":
+		out = comparisonLine.ReplaceAllString(out, "") // it depends on whether a background pass has ended
 		for _, p := range dbProblem.FindAllString(out, -1) {
 			if !containsAny(p, texts) {
 				out = strings.Replace(out, p, "", 1)

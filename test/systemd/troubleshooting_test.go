@@ -49,6 +49,7 @@ var (
 		{"A replica doesn't replicate", (*reader).blockedReplication},
 		{"The database's disk is full", (*reader).fullDisk},
 		{"A server has errant transactions", (*reader).errantTransaction},
+		{"The data differ", (*reader).differentData},
 		{"The last primary is lost", (*reader).lostPrimary},
 		{"solevip can't log in to the database", (*reader).changedPassword},
 	}
@@ -339,6 +340,40 @@ func (r *reader) errantTransaction() {
 	r.step("db2")
 	r.step("db2")
 	r.run("db2", deleteOldData)
+}
+
+// differ gives db2 another row than db1, past the log. No cause on the primary explains that.
+func (r *reader) differ() {
+	r.awaitHealth()
+	r.run("db2", r.engine.sql("set session transaction read write; set sql_log_bin = 0; update invoices set n = n + 1"))
+	r.awaitStatus("db1", "[database-data-differ]")
+}
+
+// differentData takes each of the runbook's three ways in turn.
+func (r *reader) differentData() {
+	r.run("db1", r.engine.sql("create or replace table invoices (n int primary key) select 1 as n"))
+	r.await("db2 has the table", func() error { return r.onAll([]string{"db2"}, r.engine.sql("select * from invoices")) })
+	r.differ()
+	if out, err := r.try("db1", r.next("sh")); err == nil || !strings.Contains(out, "shop.invoices") {
+		r.t.Fatalf("db verify names no difference (%v):\n%s", err, out)
+	}
+	r.step("db2")
+	r.run("db2", deleteOldData)
+
+	r.differ()
+	r.step("db2")
+	r.run("db2", "scp invoices.sql root@db1:")
+	r.step("db1")
+	r.run("db1", r.engine.sql("select n from invoices")+" | grep -x 2")
+
+	r.differ()
+	r.run("db1", "systemctl stop "+r.engine.unit+"; systemctl stop solevip")
+	r.step("db2")
+	r.awaitStatus("db2", "is up on db2")
+	r.run("db1", "systemctl start solevip "+r.engine.unit)
+	r.await("db1 is rebuilt", func() error { return r.onAll([]string{"db1"}, "solevip db rebuild orders") })
+	r.run("db1", r.engine.sql("select n from invoices")+" | grep -x 3; "+deleteOldData)
+	r.run("db2", r.engine.sql("drop table invoices"))
 }
 
 func (r *reader) lostPrimary() {
