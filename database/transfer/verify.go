@@ -85,7 +85,7 @@ func (s *Service) Verify(
 		var line verifyLine
 		body.left = answerLimit
 		switch err := lines.Decode(&line); {
-		case err != nil && ctx.Err() != nil:
+		case (err != nil || line.Error != "") && ctx.Err() != nil: // the peer's error only follows from that
 			return none, context.Cause(ctx)
 		case err != nil:
 			return none, fmt.Errorf("comparison from %s: the answer %s", node, describeUnreadable(err))

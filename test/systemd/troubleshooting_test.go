@@ -352,7 +352,8 @@ func (r *reader) differ() {
 // differentData takes each of the runbook's three ways in turn.
 func (r *reader) differentData() {
 	r.run("db1", r.engine.sql("create or replace table invoices (n int primary key) select 1 as n"))
-	r.await("db2 has the table", func() error { return r.onAll([]string{"db2"}, r.engine.sql("select * from invoices")) })
+	read := r.engine.sql("select * from invoices")
+	r.await("db2 has the table", func() error { return r.onAll([]string{"db2"}, read) })
 	r.differ()
 	if out, err := r.try("db1", r.next("sh")); err == nil || !strings.Contains(out, "shop.invoices") {
 		r.t.Fatalf("db verify names no difference (%v):\n%s", err, out)
