@@ -97,7 +97,9 @@ type Probe interface {
 	// It changes no data and no setting, logs nothing for replicas, reads no table's rows, and gives
 	// up on a lock. It is called every few seconds in any role, and never beside itself, so it repeats
 	// costly parts only after a start or a change. Check sets [dbstate.State.Started] for it.
-	Rehearse(ctx context.Context) ([]dbstate.Finding, error)
+	// The clients are the primary's, in a stable order. Whatever would refuse one of them here is a
+	// finding whose Needs is the same on every member, so that the primary's own cancels it.
+	Rehearse(ctx context.Context, clients []dbstate.Client) ([]dbstate.Finding, error)
 }
 
 // Verifier serves the comparison of the members' data. Like a [Probe], it only reads, at any time.

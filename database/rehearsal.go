@@ -12,6 +12,6 @@ func (k *Keeper) startRehearsal(ctx context.Context) {
 	k.lanes.Upkeep.StartThen(ctx, "rehearsal", func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, control.RehearsalLimit)
 		defer cancel()
-		e.Found, e.Err = k.o.Server.Rehearse(ctx)
+		e.Found, e.Err = k.o.Server.Rehearse(ctx, nil)
 	}, func() { k.send(e) })
 }

@@ -85,7 +85,7 @@ func TestAdministratorsCannotWriteToAReplica(t *testing.T) {
 		t.Errorf("the operator's init_connect has set %q: %v", greeting, err)
 	}
 	must(t, run(b.login("root"), "SET tx_read_only = 0", "SET sql_log_bin = 0", "CREATE DATABASE deliberate"))
-	if found, err := b.Rehearse(b.ctx()); err != nil || len(found) > 0 {
+	if found, err := b.Rehearse(b.ctx(), nil); err != nil || len(found) > 0 {
 		t.Errorf("the rehearsal finds %v, %v", found, err)
 	}
 	sameSettings(a, b)

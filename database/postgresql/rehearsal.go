@@ -43,7 +43,7 @@ const overviewQuery = `SELECT pg_is_in_recovery() AS standby, concat(pg_postmast
 SELECT oid, spcname AS name FROM pg_tablespace WHERE oid >= 16384;
 SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate ORDER BY 1`
 
-func (r *rehearser) Rehearse(ctx context.Context) ([]dbstate.Finding, error) {
+func (r *rehearser) Rehearse(ctx context.Context, _ []dbstate.Client) ([]dbstate.Finding, error) {
 	all, err := r.query(ctx, overviewQuery)
 	if err != nil || len(all[0]) == 0 {
 		return nil, cmp.Or(err, errors.New("solevip's role no longer exists"))

@@ -181,8 +181,8 @@ func (f flawed) Start(ctx context.Context, role database.Role) error {
 	return f.do("Start", func() error { return f.statements.Start(ctx, role) })
 }
 
-func (f flawed) Rehearse(ctx context.Context) (found []dbstate.Finding, _ error) {
-	err := f.do("Rehearse", func() (err error) { found, err = f.statements.Rehearse(ctx); return err })
+func (f flawed) Rehearse(ctx context.Context, clients []dbstate.Client) (found []dbstate.Finding, _ error) {
+	err := f.do("Rehearse", func() (err error) { found, err = f.statements.Rehearse(ctx, clients); return err })
 	return found, err
 }
 

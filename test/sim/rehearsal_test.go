@@ -13,7 +13,7 @@ import (
 // A failed rehearsal changes the status and the operator's moves, and nothing else.
 
 // Rehearse fails only in the stories below.
-func (d *statements) Rehearse(ctx context.Context) ([]dbstate.Finding, error) {
+func (d *statements) Rehearse(ctx context.Context, _ []dbstate.Client) ([]dbstate.Finding, error) {
 	var lacks, works bool
 	if err := d.p.wait(ctx, "database", d.s.data.group+" rehearse", func(answer func()) {
 		d.s.n.w.after(time.Millisecond, func() { lacks, works = d.s.lacksKey, d.s.works(); answer() })

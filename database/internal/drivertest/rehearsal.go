@@ -34,7 +34,7 @@ func awaitFindings(t *testing.T, s database.Probe, want string, holds func([]dbs
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	for ; ; time.Sleep(100 * time.Millisecond) {
-		found, err := s.Rehearse(t.Context())
+		found, err := s.Rehearse(t.Context(), nil)
 		if err == nil && holds(found) {
 			t.Logf("the rehearsal found %+v", found)
 			return

@@ -40,7 +40,7 @@ type Rehearsal struct {
 }
 
 // Rehearse implements [database.Probe].
-func (r *Rehearsal) Rehearse(ctx context.Context) ([]dbstate.Finding, error) {
+func (r *Rehearsal) Rehearse(ctx context.Context, _ []dbstate.Client) ([]dbstate.Finding, error) {
 	c, err := r.Host.Watch(ctx)
 	if err != nil {
 		return nil, err

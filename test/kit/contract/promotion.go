@@ -152,7 +152,7 @@ func rehearsalIsHarmless(c *cluster) {
 	c.catchesUp(c.standby)
 	for _, m := range []*member{c.primary, c.standby} {
 		before := c.inspect(m)
-		found, err := m.Rehearse(c.ctx())
+		found, err := m.Rehearse(c.ctx(), nil)
 		c.must(m, "Rehearse", err)
 		c.require(len(found) == 0, "the rehearsal of %s fails: %v", m, found)
 		after := c.inspect(m)

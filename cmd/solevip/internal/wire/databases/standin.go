@@ -88,7 +88,7 @@ func (u unreachable) Unfinished(context.Context) ([]database.Work, error) {
 	return nil, u.why
 }
 
-func (u unreachable) Rehearse(context.Context) ([]dbstate.Finding, error) {
+func (u unreachable) Rehearse(context.Context, []dbstate.Client) ([]dbstate.Finding, error) {
 	return nil, u.why
 }
 
