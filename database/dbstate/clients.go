@@ -14,4 +14,6 @@ type Client struct {
 	TLS      bool           `json:"tls,omitempty"`
 	// Name is the host name by which the primary knows Addr, or "".
 	Name string `json:"name,omitempty"`
+	// RoutedByGroup says that a takeover on this node brings a route or a rule for Addr with it.
+	RoutedByGroup bool `json:"-"`
 }

@@ -47,6 +47,7 @@ var databaseRows = map[Code]Row{
 	LoginsRefused:       {Severity: NoFailover, Until: ServerCheck},
 
 	CannotConfigure:    {Severity: NoFailover, Until: ServerCheck, RefusesSwitchover: true},
+	ClientRefused:      {Severity: NoFailover, Until: ServerCheck, RefusesSwitchover: true},
 	DataUnreadable:     {Severity: NoFailover, Until: ServerCheck, RefusesSwitchover: true},
 	LoginPluginMissing: {Severity: NoFailover, Until: ServerCheck, RefusesSwitchover: true},
 	StaysReadOnly:      {Severity: NoFailover, Until: ServerCheck, RefusesSwitchover: true},

@@ -1,5 +1,6 @@
 // Package rehearsal has what the drivers share to rehearse a takeover: the pacing of its costly
-// parts, and a test of the files that a promotion replaces. It knows no kind of server.
+// parts, a test of the files that a promotion replaces, and the routes to the clients. It knows no
+// kind of server.
 package rehearsal
 
 import (
