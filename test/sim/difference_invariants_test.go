@@ -181,7 +181,7 @@ func (s *Server) whyKeepRows() string {
 		return "the load has not ended"
 	}
 	for _, table := range s.differingTables(primary) {
-		if s.hasOnlyLateDamage(primary, table) {
+		if s.hasOnlyLateDamage(primary, table) || table == ordersTable && s.lacksUnloggedRowsOf(primary) {
 			continue
 		}
 		explains := func(c change) bool { return c.Table == table && c.Cause == bypassed && c.On == primary.n.name }
@@ -190,6 +190,14 @@ func (s *Server) whyKeepRows() string {
 		}
 	}
 	return ""
+}
+
+// lacksUnloggedRowsOf reports whether clients have written to the primary while its log was off. Like a
+// load, that is a recorded cause, and only the primary has those rows.
+func (s *Server) lacksUnloggedRowsOf(primary *Server) bool {
+	return slices.ContainsFunc(primary.unlogged, func(id int) bool {
+		return !s.data.isHeartbeat(id) && !slices.Contains(s.unlogged, id)
+	})
 }
 
 // hasOnlyLateDamage reports whether a table has come to differ since the last comparison began, without
