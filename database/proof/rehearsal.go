@@ -3,8 +3,8 @@ package proof
 import "github.com/solevip/solevip/internal/problem"
 
 // Rehearsal is what a daemon reports of its server's rehearsal of a takeover. It is zero in releases
-// before 0.5.0. It changes only the status and the operator's moves: the standby stays, and a
-// failover goes ahead.
+// before 0.5.0. It changes the status and the operator's moves, and lets a better member
+// replace the standby. Without one the standby stays, and a failover goes ahead.
 type Rehearsal struct {
 	// Pending says why there is no result for the running server yet.
 	Pending string `json:"pending,omitempty"`

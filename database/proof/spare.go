@@ -1,5 +1,7 @@
 package proof
 
+import "cmp"
+
 // maxSpareBehind is how many heartbeats a spare's report may trail. Three are normal.
 const maxSpareBehind = 5
 
@@ -19,6 +21,18 @@ func WhyNoSpare(p Pair) string {
 		return r.Node + " has not received the latest writes of " + p.Primary.Node
 	}
 	return WhyNotStandby(p)
+}
+
+// WhyNoTakeover says what in a replica's own report speaks against making it the primary, apart from
+// the commits that it may lack, or returns "".
+func (s Side) WhyNoTakeover() string {
+	switch {
+	case s.FullDisk != "":
+		return FullDisk(s.Node, s.FullDisk).What
+	case s.Lagging && s.ReplayBlocked == "": // a promotion ends a reader's query
+		return "replay on " + s.Node + " is far behind"
+	}
+	return cmp.Or(s.Obstacle, s.failedLogin().What, s.judgeRehearsal().Why, s.Loses)
 }
 
 // ReplaysSlowly reports whether replay would delay a replica's promotion. PostgreSQL also changes its

@@ -10,7 +10,7 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// A failed rehearsal changes the status and the operator's moves, and nothing else.
+// In a pair, a failed rehearsal changes the status and the operator's moves, and nothing else.
 
 // Rehearse fails only in the stories below.
 func (d *statements) Rehearse(ctx context.Context, _ []dbstate.Client) ([]dbstate.Finding, error) {

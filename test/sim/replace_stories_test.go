@@ -37,6 +37,8 @@ var (
 	standbyIsIneligible = replacedAfter(plannedPause, func(t trio) { t.check(t.former.n, "g1", false); t.undisturbed(t.primary, 14*time.Second) })
 	standbyLosesDaemon  = replacedAfter(plannedPause, func(t trio) { t.former.n.kill("daemon killed"); t.undisturbed(t.primary, 14*time.Second) })
 
+	standbyFailsRehearsal = ofTrio(trio.failsRehearsal)
+
 	lateWithoutFormer    = lateProposal(trio.retireStandby, trio.loseBothDaemons)
 	lateWithMissedChecks = lateProposal(trio.cutStandby, func(t trio) { t.after(time.Second, func() { t.primary.contract(lateChecks, 6*time.Second) }) })
 	lateWithAsyncFormer  = lateProposal(trio.cutStandby, func(t trio) { t.after(time.Second, t.restartDaemon) })
@@ -52,6 +54,8 @@ var replacementStories = []story{
 	{"the standby is stopped", threeMembers(), standbyStops},
 	{"the standby is out of service", threeMembers(), standbyOutOfService},
 	{"the standby is unfit for long", threeMembers(), standbyIsIneligible},
+	{"the standby fails its rehearsal", threeMembers(), standbyFailsRehearsal},
+	{"both replicas fail their rehearsals", threeMembers(), ofTrio(trio.bothFailRehearsals)},
 	{"the standby's daemon stays dead", threeMembers(), standbyLosesDaemon},
 	{"the standby's check flaps", threeMembers(), ofTrio(trio.checkFlaps)},
 	{"the standby misses one check of the primary's fence device", threeMembers(), ofTrio(trio.deviceMissesACheck)},
@@ -204,6 +208,24 @@ func (t trio) bothIneligible() {
 	t.check(t.former.n, "g1", false)
 	t.check(t.third.n, "g1", false)
 	t.undisturbed(t.primary, 18*time.Second)
+}
+
+// failsRehearsal ends with a crash of the primary, which must promote the member that can serve.
+func (t trio) failsRehearsal() {
+	t.former.lacksKey = true
+	t.undisturbed(t.primary, 14*time.Second)
+	isReplaced := func() bool { return t.d.record.Data.Standby == t.third.n.name }
+	if t.awaitsEvent("the third member is the standby", 15*time.Second, isReplaced) {
+		t.keptTwoCopies(plannedPause)
+		t.undisturbed(t.primary, 20*time.Second)
+		t.primary.n.halt("machine crashes")
+		t.servesWithin(t.third, tolerance)
+	}
+}
+
+func (t trio) bothFailRehearsals() {
+	t.former.lacksKey, t.third.lacksKey = true, true
+	t.undisturbed(t.primary, 30*time.Second)
 }
 
 func (t trio) ineligibleInMaintenance() {

@@ -14,7 +14,7 @@ import (
 
 // Every member rehearses a takeover on its own server. The primary does too, because it needs the
 // same statements to drop its standby, and because a replica may lack whatever the primary lacks.
-// The result is only reported. No step, drop or failover depends on it.
+// The result is reported, and decides which member is the standby. It prevents no failover.
 
 const (
 	// RehearsalLimit is how long one rehearsal may take.

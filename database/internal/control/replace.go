@@ -86,8 +86,7 @@ func (m *Machine) gradeCandidate(now time.Duration, own proof.Facts, member dbst
 		return gradeUnusable
 	case p.Standby.ReplaysSlowly() || r.passedOver.namesWithin(member.Node, now, passOverTime):
 		return gradeSlow
-	case member.Ineligible != "" || p.Standby.Obstacle != "" || p.Standby.Loses != "" ||
-		p.Standby.Rehearsal.Failed != "":
+	case whyNoTakeover(member, p.Standby) != "":
 		return gradeCopyOnly
 	}
 	return gradeReady
@@ -155,7 +154,7 @@ func (m *Machine) whyReplace(
 	if s.Fresh && (spare < gradeReady || handsOver || r.slowStandby.namesWithin(r.spare, now, slowStandbyPause)) {
 		limit = m.standbyWaitLimit() / 2
 	}
-	obstacle := g.whyNoTakeover(standby)
+	obstacle := whyNoTakeover(standby, s)
 	ineligibleFor := trackDuration(&r.ineligibleSince, now, obstacle != "" && spare == gradeReady)
 	// One missed check is not enough.
 	serverIsDown := s.Reports && !s.Up && (verdict.Level == proof.Silent || standby.RunID == "" && !s.LockedOut)
@@ -180,20 +179,16 @@ func (m *Machine) whyReplace(
 	return ""
 }
 
-// whyNoTakeover says why a standby that has every commit would not replace a dead primary, or "".
-func (g ledgerView) whyNoTakeover(standby dbstate.Member) string {
-	switch s := g.serverOf(standby.Node); {
-	case standby.Ineligible != "":
-		return standby.Ineligible
-	case !standby.Alive:
+// whyNoTakeover says why a member would not replace the primary well, even with every commit, or "".
+// It judges the standby and the spares alike, so what disqualifies a spare also replaces a standby.
+func whyNoTakeover(member dbstate.Member, s proof.Side) string {
+	switch {
+	case member.Ineligible != "":
+		return member.Ineligible
+	case !member.Alive:
 		return "solevip on " + s.Node + " is not responding"
-	case s.FullDisk != "":
-		return proof.FullDisk(s.Node, s.FullDisk).What
-	case s.Lagging && s.ReplayBlocked == "": // a reader's query is no reason to move the readers
-		return "replay on " + s.Node + " is far behind"
-	default:
-		return s.Obstacle
 	}
+	return s.WhyNoTakeover()
 }
 
 // keepOrChangeNominee chooses the nominee while the ledger names no standby. A nominee stays for
