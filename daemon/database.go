@@ -64,6 +64,7 @@ func (g *group) addKeeper(o *Options, client *ledger.Client, changed func()) {
 		Changed: changed, Unfenced: arbiter.Unfenced(g.o.Protection, g.o.Accept),
 		RebuildOnMissingLog: g.o.Database.RebuildOnMissingLog, Admission: g.o.Database.Admission,
 		CopyKeys: g.o.Database.CopyKeys, Remote: g.o.Database.Remote, BackgroundVerify: g.o.Database.BackgroundVerify,
+		Clients: g.o.Database.Clients,
 	})
 	if in := g.inherited(); in != nil {
 		k.Inherit(in.Epoch)

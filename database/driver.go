@@ -75,6 +75,9 @@ type Probe interface {
 	// Sessions lists the TCP connections that have logged in, each before its client can learn of
 	// that. It is called just before some calls of Progress.
 	Sessions(ctx context.Context) ([]dbstate.Session, error)
+	// Census shows the server's clients. The primary calls it every few seconds while clients come and
+	// go. Without counters it is called in quick succession, to see a session of milliseconds.
+	Census(ctx context.Context, withCounters bool) (dbstate.Census, error)
 	// Backlog lists the sessions that wait for the standby, and the members' replication
 	// connections. It is called just before Progress while the standby is behind.
 	Backlog(ctx context.Context) (dbstate.Backlog, error)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/database/clientwatch"
 	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/control"
 	"github.com/solevip/solevip/database/internal/runner"
@@ -50,6 +51,8 @@ type Options struct {
 	Remote func(node string) verify.Source
 	// BackgroundVerify also compares a replica with the primary when nothing is in doubt.
 	BackgroundVerify bool
+	// Clients keeps the list of the primary's clients. It may be nil.
+	Clients *clientwatch.Watcher
 	// Clock reads the node's clock.
 	Clock func() time.Duration
 	// Changed is called when [Keeper.Report] has news. It must not block.

@@ -19,7 +19,9 @@ func (k *Keeper) Run(ctx context.Context) {
 	defer k.verifying.Wait()
 	var watchers sync.WaitGroup
 	defer watchers.Wait()
-	loops := []func(context.Context){k.runHeartbeats, k.watchExits, k.watchTimers, k.hold.run, k.watchSignals}
+	loops := []func(context.Context){
+		k.runHeartbeats, k.watchExits, k.watchTimers, k.hold.run, k.watchSignals, k.watchClients,
+	}
 	for _, watch := range loops {
 		watchers.Go(func() { watch(ctx) })
 	}

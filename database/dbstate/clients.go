@@ -7,7 +7,7 @@ import "net/netip"
 // leaves only its address, so User and Database may be empty.
 type Client struct {
 	Addr netip.Addr `json:"addr"`
-	// Local is the address and the port to which it connects.
+	// Local is where the server gets its connections: a VIP, or the private address of a node port.
 	Local    netip.AddrPort `json:"local"`
 	User     string         `json:"user,omitempty"`
 	Database string         `json:"database,omitempty"`
@@ -16,4 +16,24 @@ type Client struct {
 	Name string `json:"name,omitempty"`
 	// RoutedByGroup says that a takeover on this node brings a route or a rule for Addr with it.
 	RoutedByGroup bool `json:"-"`
+}
+
+// Census is what a server shows of its clients at one moment. Each [Client] in it has only the
+// fields that the server knows, and never Local.
+type Census struct {
+	// Sessions are the TCP connections whose login has succeeded.
+	Sessions []ClientSession
+	// Logins counts the successful logins, by whatever the server tells apart. It leaves out
+	// solevip's own as far as possible, and is empty if the server has no such counters.
+	Logins map[Client]int64
+	// Refusals counts the connections that ended without a login. It is 0 without such a counter.
+	Refusals int64
+}
+
+// ClientSession is one session of a [Census].
+type ClientSession struct {
+	Client
+	Port uint16 // at the client
+	// Exempt says that it replicates, or has logged in with one of solevip's accounts.
+	Exempt bool
 }

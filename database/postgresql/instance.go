@@ -29,6 +29,8 @@ type instance struct {
 
 	onTrial atomic.Bool   // see [local.Exchange.OnTrial]
 	editing chan struct{} // the lock of [instance.exclusively]
+
+	ownLogins pgsql.LoginCount
 }
 
 func (pg *instance) data() datadir.Dir { return datadir.Dir(pg.o.Data) }
@@ -44,7 +46,10 @@ func (pg *instance) postmaster() local.Process { return pg.kernel().First() }
 func (pg *instance) processes() []local.Process { return pg.kernel().All() }
 
 func (pg *instance) endpoint() pgsql.Endpoint {
-	return pgsql.Endpoint{Dir: pg.o.Socket, Port: pg.o.Port, User: pg.o.User, Password: pg.o.Password, UID: pg.uid, Processes: pg.kernel()}
+	return pgsql.Endpoint{
+		Dir: pg.o.Socket, Port: pg.o.Port, User: pg.o.User, Password: pg.o.Password, UID: pg.uid,
+		Processes: pg.kernel(), Logins: &pg.ownLogins,
+	}
 }
 
 func (pg *instance) runs() bool { return pg.postmaster().Runs() || len(pg.kernel().Working()) > 0 }

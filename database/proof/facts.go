@@ -155,7 +155,7 @@ func Parse(text string) (Facts, bool) {
 // every second, and the wording of a reason, can wait for the next beat.
 func (f Facts) Gist() string {
 	f.Applied, f.Received, f.Position, f.Replication = min(f.Applied, 1), 0, "", nil
-	f.Tables, f.Slots = dbstate.Tables{}, f.Slots.withoutPositions()
+	f.Tables, f.Slots, f.Rehearsal.Clients = dbstate.Tables{}, f.Slots.withoutPositions(), ""
 	v := f.Verification
 	f.Verification = dbstate.Verification{ClearedWith: v.ClearedWith, Cleared: v.Cleared, KeepsFailing: v.KeepsFailing}
 	if f.CheckAge = min(f.CheckAge, 1); f.CheckAge == 0 {

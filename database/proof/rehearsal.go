@@ -11,6 +11,8 @@ type Rehearsal struct {
 	// Done says that Lacks is known: short hashes of what the server can't use, see [dbstate.Finding].
 	Done  bool   `json:"done,omitempty"`
 	Lacks string `json:"lacks,omitempty"`
+	// Clients is a digest of the list of clients that was rehearsed.
+	Clients string `json:"clients,omitempty"`
 
 	// The first finding that counts.
 	Code   problem.Code `json:"code,omitempty"`

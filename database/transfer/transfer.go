@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/account"
+	"github.com/solevip/solevip/database/clients"
 	"github.com/solevip/solevip/database/verify"
 	"github.com/solevip/solevip/internal/cert"
 	"github.com/solevip/solevip/internal/network/limit"
@@ -43,6 +44,8 @@ type Options struct {
 	Keys func(ctx context.Context, group, node string) (any, error)
 	// Origin returns likewise what a backup must fit. It may be nil.
 	Origin func(ctx context.Context, group string) (any, error)
+	// Clients returns the primary's list of clients, and refuses like Source. It may be nil.
+	Clients func(ctx context.Context, group, node string, r clients.Request) (clients.List, error)
 	// Admit answers a node's message about a group's replication account. It may be nil.
 	Admit func(ctx context.Context, group, node string, seen netip.Addr, m account.Message) (account.Message, error)
 	// Source returns the reader of a group's server for the node that asks. It must refuse a node that
@@ -77,6 +80,7 @@ func New(o Options) *Service {
 	mux.HandleFunc("GET /v1/logins/{group}", s.answer("logins", o.Logins))
 	mux.HandleFunc("GET /v1/keys/{group}", s.giveKeys)
 	mux.HandleFunc("GET /v1/origin/{group}", s.answer("origin", o.Origin))
+	mux.HandleFunc("POST /v1/clients/{group}", s.giveClients)
 	s.routeSource(mux)
 	mux.HandleFunc("POST /v1/verify/{group}", s.serveVerify)
 	// What is wrong with a connection is told to whoever asked, and a stranger's attempt is no news.

@@ -49,6 +49,7 @@ var flaws = []flaw{
 		after: func(s *Server) { s.skipped = slices.Clone(s.log[len(s.log)/2:]) }},
 	{name: "a rehearsal switches the wait off", promise: "a rehearsal", method: "Rehearse",
 		after: func(s *Server) { s.waits = false }},
+	{name: "Census takes a replica for a client", promise: "Census", method: "Census"},
 	{name: "Await accepts the relay log", promise: "a comparison", method: "Await", skips: true},
 	{name: "Sum counts no row", promise: "a comparison", method: "Sum", skips: true},
 	{name: "a replica's sums leave a row out", promise: "a comparison", method: "Sum",
@@ -184,6 +185,14 @@ func (f flawed) Start(ctx context.Context, role database.Role) error {
 func (f flawed) Rehearse(ctx context.Context, clients []dbstate.Client) (found []dbstate.Finding, _ error) {
 	err := f.do("Rehearse", func() (err error) { found, err = f.statements.Rehearse(ctx, clients); return err })
 	return found, err
+}
+
+func (f flawed) Census(ctx context.Context, withCounters bool) (dbstate.Census, error) {
+	c, err := f.statements.Census(ctx, withCounters)
+	if f.m.flaw.method == "Census" && len(c.Sessions) > 0 {
+		c.Sessions[0].Exempt = false
+	}
+	return c, err
 }
 
 func (f flawed) Kill(ctx context.Context) error {

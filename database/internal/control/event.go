@@ -80,7 +80,12 @@ type (
 	Rehearsed struct {
 		Found []dbstate.Finding
 		Err   error
+		// Clients is the digest of the list of clients. On a replica, PrimaryLacks came with it.
+		Clients      string
+		PrimaryLacks []string
 	}
+	// ClientsListed brings the digest of the clients that must be rehearsed. It doesn't use the time.
+	ClientsListed struct{ Digest string }
 	// UpkeepPaused precedes whatever makes the server read-only.
 	UpkeepPaused struct{}
 	// HeartbeatDue is answered with [CommitHeartbeat], with [VerifyData], or not at all.

@@ -16,6 +16,7 @@
 //   - rebuild.go decides when a replica that can't continue is rebuilt without an operator.
 //   - promote.go and demote.go have the conditions of a role change that the daemon asks for.
 //   - rehearsal.go schedules the rehearsal of a takeover, and says which findings count.
+//   - clients.go says where the list of clients comes from, and has new ones rehearsed.
 //   - restored.go protects a backup that an operator has restored.
 //   - upkeep.go schedules what runs beside the steps, such as an eviction.
 //

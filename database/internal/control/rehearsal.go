@@ -30,12 +30,19 @@ const (
 // rehearsalState is what the machine remembers of the rehearsals on this server.
 type rehearsalState struct {
 	running     bool
-	serverStart string // the server's [dbstate.State.Started], to which the next four fields belong
+	serverStart string // the server's [dbstate.State.Started], to which the next seven fields belong
 	nextAt      time.Duration
 	foundAt     time.Duration // of the findings
 	findings    []dbstate.Finding
 	lastError   string
+	// clients is the digest of the list that was rehearsed, and primaryLacks came with that list.
+	clients      string
+	primaryLacks []string
+	// uncompared has the Needs that came with new clients, until the counterpart has rehearsed those.
+	uncompared []string
 
+	// listed is the digest of the newest list of clients.
+	listed string
 	// counterpartReport is the last complete report of [Machine.findCounterpart]. It outlasts a
 	// restart of that server.
 	counterpartReport proof.Rehearsal
@@ -44,17 +51,20 @@ type rehearsalState struct {
 func (m *Machine) scheduleRehearsal(now time.Duration) {
 	g, s, r := m.ledger, m.server, &m.rehearsal
 	if other := m.findCounterpart().Rehearsal; other.Done {
-		r.counterpartReport = other
+		if r.counterpartReport = other; other.Clients == r.clients {
+			r.uncompared = nil
+		}
 	}
 	if !s.Up || s.Started == "" || r.running {
 		return
 	}
 	if s.Started != r.serverStart {
-		*r = rehearsalState{serverStart: s.Started, counterpartReport: r.counterpartReport}
+		*r = rehearsalState{serverStart: s.Started, listed: r.listed, counterpartReport: r.counterpartReport}
 	}
 	inRole := g.isPrimary() || g.isStandby() || s.Source.IsValid()
 	managed := !s.stop.Ordered && s.Recovery == "" && !g.Data.IsDetached()
-	if inRole && managed && now >= r.nextAt && !m.upkeep.paused {
+	isDue := now >= r.nextAt || r.listed != r.clients && r.lastError == ""
+	if inRole && managed && isDue && !m.upkeep.paused {
 		r.running = true
 		m.emit(Rehearse{})
 	}
@@ -76,7 +86,8 @@ func (e Rehearsed) apply(m *Machine, now time.Duration) {
 		r.nextAt += rehearseEvery
 	}
 	if e.Err == nil {
-		r.foundAt, r.findings = now, e.Found[:min(len(e.Found), maxFindings)]
+		r.foundAt = now
+		r.keepFindings(e)
 	} else if r.lastError = e.Err.Error(); r.foundAt == 0 {
 		r.nextAt = now + CheckEvery
 	}
@@ -95,7 +106,7 @@ func (m *Machine) summarizeRehearsal() (report proof.Rehearsal, problems []dbsta
 		report.Pending = arbiter.Brief(strings.TrimSuffix(why, ": "))
 		return report, nil
 	}
-	report.Done = true
+	report.Done, report.Clients = true, r.clients
 	for _, f := range r.findings {
 		// A missing table or library counts only if the counterpart is known to have it.
 		stepFails := f.Needs == ""
@@ -111,7 +122,8 @@ func (m *Machine) summarizeRehearsal() (report proof.Rehearsal, problems []dbsta
 			if !r.counterpartReport.Done && m.findCounterpart().Rehearsal.Pending != "" {
 				report.Pending = "waiting for the primary's rehearsal"
 			}
-			if strings.Contains(r.counterpartReport.Lacks, hash) || !f.Warns && m.ledger.isPrimary() {
+			isShared := strings.Contains(r.counterpartReport.Lacks, hash) || slices.Contains(r.primaryLacks, f.Needs)
+			if isShared || m.ledger.isPrimary() && (!f.Warns || slices.Contains(r.uncompared, f.Needs)) {
 				continue
 			}
 		}

@@ -36,6 +36,8 @@ import (
 //	errors                from now on, also show the error of the last step
 //	proved                the driver has proved a standby, which is now proposed to the ledger
 //	rehearsed [error|step|table]  end the rehearsal, without a result or with such a finding
+//	rehearsed [shared] client     the same for the list "a", with a refusal that the primary may share
+//	listed DIGEST         the list of clients has changed
 //	replay                begin a promotion, which stays in the replay of the received log
 //	restart               restart the daemon, which keeps only the note in the data directory
 //	report                from now on, also show what db1 reports as a replica
@@ -148,11 +150,17 @@ func (p *player) play(line string) {
 	case "restarting":
 		p.step(Began{Restarting})
 	case "rehearsed":
+		refused := []dbstate.Finding{{Problem: dbstate.Problem{Text: "a client is refused"}, Needs: "rule"}}
 		p.step(map[string]Rehearsed{
 			"error": {Err: errors.New("no response")},
 			"step":  {Found: []dbstate.Finding{{Problem: dbstate.Problem{Text: "a step is refused"}}}},
 			"table": {Found: []dbstate.Finding{{Problem: dbstate.Problem{Text: "a table is unreadable"}, Needs: "table"}}},
+
+			"client":        {Clients: "a", Found: refused},
+			"shared client": {Clients: "a", Found: refused, PrimaryLacks: []string{"rule"}},
 		}[rest])
+	case "listed":
+		p.step(ClientsListed{rest})
 	case "replay":
 		p.step(Began{Promotion})
 		p.step(Began{Replay})

@@ -204,3 +204,16 @@ func (c *cluster) isReadOnly(m *member, when string) {
 	c.require(!c.inspect(m).Writable, "%s %s is reported as writable", when, m)
 	c.refusesWrites(m, when)
 }
+
+// censusExemptsReplicas relies on the suite's own clients, which use no TCP.
+func censusExemptsReplicas(c *cluster) {
+	c.catchesUp(c.standby)
+	for _, withCounters := range []bool{false, true} {
+		census, err := c.primary.Census(c.ctx(), withCounters)
+		c.must(c.primary, "Census", err)
+		c.require(len(census.Sessions) > 0, "the census of %s lacks the replica", c.primary)
+		for _, s := range census.Sessions {
+			c.require(s.Exempt && s.Port != 0, "the census of %s takes a replica for a client: %+v", c.primary, s)
+		}
+	}
+}

@@ -24,6 +24,7 @@ var Promises = []Promise{
 	{Name: "UndoDemote undoes Demote", check: undoDemoteMakesWritable},
 	{Name: "Promote can make commits wait for a replica", check: promoteWaits},
 	{Name: "a rehearsal passes on a healthy pair, and changes nothing", check: rehearsalIsHarmless},
+	{Name: "Census shows the replica as no client", check: censusExemptsReplicas},
 	{Name: "a comparison finds a missing row, and nothing else", check: comparison},
 	{Name: "Signals reports a restart, and no ordinary work", check: signalsReportOnlyEvents},
 	{Name: "a switchover loses nothing", check: switchover},

@@ -40,6 +40,7 @@ type Endpoint struct {
 	Password  string
 	UID       int // the system user that connects, for peer authentication
 	Processes postmaster.Of
+	Logins    *LoginCount // may be nil
 }
 
 // Connect makes a new connection to one of the server's databases. That may take many seconds.
@@ -109,6 +110,7 @@ func (e Endpoint) Dial(ctx context.Context, name string, as func(context.Context
 	} else if err != nil {
 		return nil, because(ctx, err)
 	}
+	e.Logins.add(name)
 	// A signal cancels a query at once. A cancel request would have to wait like a login.
 	if p := e.Processes.Child(fmt.Sprint(conn.PID())); p.Runs() && p.Signal(0) == nil {
 		conn.Interrupt = func() { p.Signal(syscall.SIGINT) }

@@ -99,6 +99,7 @@ func (b *Builder) ForGroup(g config.Group, kernel *vip.Kernel) (*daemon.Database
 		s.options.Guard = nil // the server's port is unknown
 	} else {
 		s.options.CopyKeys = b.keyCopy(g, s.driver)
+		s.options.Clients = newClientWatcher(b.env, g, func() *transfer.Service { return b.peers })
 		b.env.OnStop("database of "+g.Name, func() error { s.driver.Stop(); return nil })
 	}
 	b.servers[g.Name] = s

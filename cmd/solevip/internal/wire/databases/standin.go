@@ -76,6 +76,10 @@ func (u unreachable) Sessions(context.Context) ([]dbstate.Session, error) {
 	return nil, u.why
 }
 
+func (u unreachable) Census(context.Context, bool) (dbstate.Census, error) {
+	return dbstate.Census{}, u.why
+}
+
 func (u unreachable) Backlog(context.Context) (dbstate.Backlog, error) {
 	return dbstate.Backlog{}, u.why
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/solevip/solevip/daemon"
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
+	"github.com/solevip/solevip/database/clients"
 	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/drift"
 	"github.com/solevip/solevip/database/keycopy"
@@ -63,7 +64,7 @@ func (b *Builder) transferOptions() transfer.Options {
 			return fmt.Errorf(noDatabase, b.env.Node, group)
 		},
 		Origin: answer(b, database.Driver.Describe), Settings: answer(b, database.Driver.Settings), Contents: answer(b, database.Driver.Contents),
-		Keys: b.sendKeys, Source: compared.openSource, Verify: compared.verifyReplica,
+		Keys: b.sendKeys, Clients: b.sendClients, Source: compared.openSource, Verify: compared.verifyReplica,
 		Logins: func(ctx context.Context, group string) (any, error) {
 			if s := b.servers[group]; s.driver != nil {
 				return loginFacts(ctx, s.driver, vipsOf(b.env.Conf, group))
@@ -122,6 +123,14 @@ func (b *Builder) sendKeys(ctx context.Context, group, node string) (any, error)
 	}
 	b.env.Log.Info("sending the server's generated certificate and keys", "group", group, "to", node)
 	return keycopy.Collect(ctx, driver)
+}
+
+// sendClients answers a member of the group, and no other node.
+func (b *Builder) sendClients(ctx context.Context, group, node string, r clients.Request) (clients.List, error) {
+	if _, err := b.driverForMember(group, node); err != nil {
+		return clients.List{}, err
+	}
+	return b.servers[group].options.Clients.Answer(ctx, r)
 }
 
 // watchSettings compares each server's settings with the other members', for the status.

@@ -1,0 +1,81 @@
+package clientwatch
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/solevip/solevip/database/clients"
+	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/internal/host/sleep"
+)
+
+const (
+	// censusLimit is how long the server may take to list its sessions.
+	censusLimit = 5 * time.Second
+	// A search lists the sessions every searchEvery, for up to searchTime.
+	searchEvery, searchTime = time.Millisecond, time.Second
+	// reopenAfter is the pause after the kernel has refused to report sockets.
+	reopenAfter = 10 * time.Second
+)
+
+// track follows this server's own clients while its place stays.
+func (w *Watcher) track(ctx context.Context, k Keeper, at Place) {
+	w.setTracking(true)
+	defer w.setTracking(false)
+	w.update(k, func(l *clients.List) { l.Lacks, l.Members = nil, addAddrs(l.Members, w.o.Own()) })
+	sockets, err := w.o.Open()
+	if err != nil {
+		w.o.Log.Debug("the clients' connections can't be watched", "error", err)
+		sleep.For(ctx, reopenAfter)
+		return
+	}
+	defer sockets.Close()
+	t := clients.NewTracker(k.Clock(), w.o.Entries, w.List().Clients)
+	for ; ctx.Err() == nil && k.Place() == at; sleep.For(ctx, clients.SampleEvery) {
+		if err := w.sample(ctx, k, t, sockets); err != nil && ctx.Err() == nil {
+			w.o.Log.Debug("the clients could not be listed", "error", err)
+		}
+		if t.BeginSearch(k.Clock()) {
+			search(ctx, k, t)
+		}
+	}
+}
+
+// sample reads the kernel first, so the server has counted every connection that has ended.
+func (w *Watcher) sample(ctx context.Context, k Keeper, t *clients.Tracker, sockets Sockets) error {
+	s, err := sockets.Sample()
+	if err != nil {
+		return err
+	}
+	w.mu.Lock()
+	t.Members = slices.Concat(w.o.Nodes, w.list.Members)
+	w.mu.Unlock()
+	var census *dbstate.Census
+	if t.NeedsCensus(k.Clock(), s) {
+		ctx, cancel := context.WithTimeout(ctx, censusLimit)
+		defer cancel()
+		var c dbstate.Census
+		if c, err = k.Census(ctx, true); err == nil {
+			census = &c
+		}
+	}
+	now := k.Clock()
+	activity := t.Observe(now, s, census)
+	if err == nil || activity.LoggedIn.Any() { // otherwise a client may have been missed
+		k.Sampled(activity)
+	}
+	w.update(k, func(l *clients.List) { l.Clients = t.List(now) })
+	return err
+}
+
+// search tries to see a session that lasts only for milliseconds.
+func search(ctx context.Context, k Keeper, t *clients.Tracker) {
+	ctx, cancel := context.WithTimeout(ctx, censusLimit)
+	defer cancel()
+	for end := k.Clock() + searchTime; k.Clock() < end && sleep.For(ctx, searchEvery); {
+		if c, err := k.Census(ctx, false); err != nil || t.Catch(c.Sessions) {
+			return
+		}
+	}
+}
