@@ -259,7 +259,7 @@ func (p *process) Environment(database.Role) string { return "" }
 func (p *process) startUnit(ctx context.Context) error {
 	state := p.unitState(ctx)
 	if state == "activating" {
-		if err := tool.Control(ctx, "systemctl", "start", p.pg.o.Unit); err == nil && p.pg.postmaster().Runs() {
+		if err := p.startOrJoin(ctx); err == nil && p.pg.postmaster().Runs() {
 			return nil
 		}
 		state = p.unitState(ctx)
@@ -270,7 +270,11 @@ func (p *process) startUnit(ctx context.Context) error {
 	if state == "active" && !p.pg.postmaster().Runs() { // the unit has not noticed the end of its server
 		return tool.Control(ctx, "systemctl", "restart", p.pg.o.Unit)
 	}
-	return tool.Control(ctx, "systemctl", "start", p.pg.o.Unit)
+	return p.startOrJoin(ctx)
+}
+
+func (p *process) startOrJoin(ctx context.Context) error {
+	return unit.Named(p.pg.o.Unit).Start(ctx, func() bool { return p.pg.kernel().Process() == dbstate.ProcessGone })
 }
 
 // startUnitUntilItListens leaves the rest of the start to systemd. Debian's pg_ctlcluster keeps
@@ -336,7 +340,7 @@ func (p *process) RestoreLimits(ctx context.Context) error { return p.pg.limits(
 func (p *process) launchWithLimits(ctx context.Context) error {
 	// A start that systemd has begun has its own overrides, and its server may be reading them now.
 	if p.pg.o.Control == "" && p.unitState(ctx) == "activating" {
-		err := tool.Control(ctx, "systemctl", "start", p.pg.o.Unit)
+		err := p.startOrJoin(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)

@@ -244,7 +244,7 @@ func (h *Host) Launch(ctx context.Context, options ...string) error {
 	if err := h.Unit().MayStart(); err != nil {
 		return err
 	}
-	if err := tool.Control(ctx, "systemctl", "start", h.o.Unit); err != nil {
+	if err := h.Unit().Start(ctx, h.Gone); err != nil {
 		return err
 	}
 	if state, _ := systemctl.Run(ctx, "show", "--property=ActiveState", "--value", h.o.Unit); strings.TrimSpace(state) == "inactive" && h.Gone() {

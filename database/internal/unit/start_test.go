@@ -1,0 +1,47 @@
+package unit
+
+import (
+	"context"
+	"errors"
+	"os"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/solevip/solevip/internal/host/sleep"
+)
+
+func TestOnlyAStartThatAwaitsNothingIsReplaced(t *testing.T) {
+	const stuck = "MainPID=0\nControlPID=0\nActiveState=activating\nSubState=start-post"
+	for name, tt := range map[string]struct {
+		properties, verbs string
+		stopped           bool
+	}{
+		"it waits for a PID file":   {properties: stuck, verbs: "start restart"},
+		"a command runs":            {properties: strings.Replace(stuck, "lPID=0", "lPID=40", 1), verbs: "start"},
+		"the server recovers":       {properties: strings.Replace(stuck, "nPID=0", "nPID=40", 1), verbs: "start"},
+		"systemd restarts it later": {properties: strings.Replace(stuck, "start-post", "auto-restart", 1), verbs: "start"},
+		"an operator stops it":      {properties: stuck, verbs: "start", stopped: true},
+	} {
+		u := Unit{Name: "db.service", Notes: t.TempDir()}
+		if tt.stopped {
+			if err := os.WriteFile(u.stopped(), nil, 0o644); err != nil {
+				t.Fatal(err)
+			}
+		}
+		synctest.Test(t, func(t *testing.T) {
+			var verbs []string
+			run := func(ctx context.Context, verb string) error {
+				if verbs = append(verbs, verb); verb == "start" && !sleep.For(ctx, time.Hour) {
+					return errors.New("killed")
+				}
+				return nil
+			}
+			err := u.startWith(t.Context(), run, func(context.Context) bool { return awaitsNothing(tt.properties) })
+			if got := strings.Join(verbs, " "); got != tt.verbs || (err != nil) != tt.stopped {
+				t.Errorf("%s: %s: %v", name, got, err)
+			}
+		})
+	}
+}
