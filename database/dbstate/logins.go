@@ -17,7 +17,7 @@ func NewSocketGone(socket string) Logins {
 	}
 }
 
-// LoginResult is ordered: each result from [LoginFails] on implies the one before it.
+// LoginResult is ordered: each result from [LoginFails] on is worse than the one before it.
 type LoginResult int
 
 // The results of a test login.
@@ -27,6 +27,9 @@ const (
 	LoginWorks
 	// LoginFails says that solevip gets no new connection, although clients may.
 	LoginFails
+	// MayRefuse says that a fault would keep ordinary clients out, but none was seen to be refused, or
+	// some still log in. It keeps a server from taking over, and has no other effect.
+	MayRefuse
 	// Refuses says that no ordinary client can log in. An operator may want that.
 	Refuses
 	// RefusesForGood says that the cause is a fault, and doesn't pass by itself.
@@ -43,7 +46,7 @@ func (l Logins) Code() problem.Code {
 	switch {
 	case l.Result >= Refuses:
 		return problem.RefusesEverybody
-	case l.Result == LoginFails:
+	case l.Result >= LoginFails:
 		return problem.LoginsRefused
 	}
 	return ""
@@ -52,8 +55,11 @@ func (l Logins) Code() problem.Code {
 // Problem is the warning about a failed login.
 func (l Logins) Problem() Problem {
 	text := "the database server refuses new clients: "
-	if l.Result == LoginFails {
+	switch l.Result {
+	case LoginFails:
 		text = "solevip can't open a new connection to the database server: "
+	case MayRefuse:
+		text = "the database server may refuse new clients: "
 	}
 	return Problem{Code: l.Code(), Text: text + l.Why, Remedy: l.Remedy, Warns: true}
 }

@@ -46,6 +46,7 @@ type probe struct {
 	reads     *runner.Lane
 
 	logins     logins.Probe
+	admissions logins.Admissions // only the running test login uses it
 	meter      meter
 	nameCheck  runner.Cache[nameCheck]
 	awaited    runner.Cache[netip.AddrPort]

@@ -65,6 +65,7 @@ var refusalStories = []story{
 	{"both refuse everybody", ailingPair, bothRefuse},
 	{"both refuse everybody for good", ailingPair, bothRefuseForGood},
 	{"the primary refuses everybody in a maintenance", ailingPair, refusesInMaintenance},
+	{"no client is seen to be refused", ailingPair, onlySuspected},
 	{"a restart doesn't help", ailingPair, restartsInVain},
 	{"the primary dies while the standby refuses everybody", ailingPair, diesBesideRefusal},
 }
@@ -128,6 +129,19 @@ func refusesInMaintenance(w *World) {
 	}
 }
 
+// onlySuspected is a fault that the clients may not meet, so the primary keeps its sessions.
+func onlySuspected(w *World) {
+	if primary, _, ok := w.proved(); ok {
+		primary.refuse(dbstate.MayRefuse)
+		w.undisturbed(primary, 3*refusalLimit)
+		for _, s := range w.statuses() {
+			if v := verdictOn(primary.data.group, s); v.UpOn != primary.n.name {
+				w.fail("verdict", "%s says %q without evidence", s.Node, v.Text(primary.data.group, "is"))
+			}
+		}
+	}
+}
+
 func restartsInVain(w *World) {
 	if _, standby, ok := w.proved(); ok {
 		standby.misjudged = true
@@ -161,6 +175,11 @@ var refusalMistakes = []mistake{
 		{refusalRules, "awaitsRetest := ", "awaitsRetest := !planted && "},
 	}},
 	ailmentMistake("a refusal of logins counts in a maintenance", refusesInMaintenance, refusalRules, "!g.Maintenance", "(planted || !g.Maintenance)"),
+	ailmentMistake("a suspicion moves the group", onlySuspected, refusalRules,
+		"l.Result >= dbstate.RefusesForGood)",
+		"l.Result >= dbstate.RefusesForGood || planted && l.Result == dbstate.MayRefuse)"),
+	ailmentMistake("a suspicion counts as an outage", onlySuspected, "database/dbstate/logins.go",
+		"case l.Result >= Refuses:", "case l.Result >= Refuses || planted && l.Result == MayRefuse:"),
 	ailmentMistake("a restart in vain is repeated", restartsInVain, refusalRules, "|| r.noLoginSinceRestart:",
 		"|| r.noLoginSinceRestart && !planted:"),
 	ailmentMistake("a standby restarts unannounced", standbyRefuses, "database/restart.go", "_ = k.withdraw(ctx)", "_ = planted || k.withdraw(ctx) == nil"),

@@ -75,6 +75,9 @@ func (h *Host) connectBySocket(ctx context.Context, c *mysql.Config) (l *link, s
 		} else if err = h.meet(socket); err != nil {
 			socket.Close()
 		}
+		if err == nil {
+			h.login.dials.Add(1)
+		}
 		wrapped = rawio.Wrap(socket)
 		return wrapped, err
 	}

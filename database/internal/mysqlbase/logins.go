@@ -6,12 +6,14 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/database/internal/refusal"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -114,6 +116,11 @@ type loginCheck struct {
 	testedAt time.Time
 	testedOf local.Process
 	repeated bool // the test before it had the same result
+
+	dials atomic.Int64 // this daemon's connections to the server
+	// Only the running test login uses these two.
+	suspected suspicion
+	evidence  refusal.Evidence
 }
 
 // result leaves out a socket that was missing only once, as during a start or a stop.

@@ -1,16 +1,21 @@
 package mysqlbase
 
 import (
+	"cmp"
 	"context"
+	"database/sql"
 	"errors"
 	"fmt"
 	"io/fs"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/database/internal/refusal"
 	"github.com/solevip/solevip/database/internal/relaysync"
 	"github.com/solevip/solevip/database/local"
 )
@@ -18,13 +23,15 @@ import (
 // solevip logs in as an administrator, and no lasting fault is known that keeps those out. Two
 // settings keep out everybody else: offline_mode, and an init_connect that fails.
 
-// brokenStatement are the errors of a statement that fails for every account.
+// brokenStatement are the errors of a statement that would fail for every account.
 var brokenStatement = []uint16{
 	1064,             // syntax
 	1049, 1054, 1146, // unknown database, column or table
 	1115, 1193, 1273, // unknown character set, variable or collation
-	1305, // unknown routine
+	errUnknownRoutine,
 }
+
+const errUnknownRoutine = 1305
 
 // testLogin opens a new connection, and finds out whether a client could.
 func (h *Host) testLogin(ctx context.Context) dbstate.Logins {
@@ -42,23 +49,93 @@ func (h *Host) testLogin(ctx context.Context) dbstate.Logins {
 	if rows[0]["offline"] == "1" {
 		return dbstate.Logins{Result: dbstate.Refuses, Why: "offline_mode is on", Remedy: "SET GLOBAL offline_mode = OFF"}
 	}
-	// PREPARE runs nothing, but takes only one statement.
 	statement := strings.TrimRight(OperatorsPart(rows[0]["statement"]), "; \t\n")
-	if statement == "" || strings.Contains(statement, ";") {
+	failure := failsEverywhere(ctx, l.conn, statement)
+	if subject := (suspicion{h.lastMet(), statement, failure}); subject != h.login.suspected {
+		h.login.suspected, h.login.evidence = subject, refusal.Evidence{}
+	}
+	if failure == 0 {
 		return dbstate.Logins{Result: dbstate.LoginWorks}
 	}
-	_, _ = l.conn.ExecContext(ctx, "SET sql_mode = DEFAULT, lock_wait_timeout = 1") // a failure shows below
-	if _, err = l.conn.ExecContext(ctx, "PREPARE init_connect FROM ?", statement); !slices.Contains(brokenStatement, number(err)) {
-		return dbstate.Logins{Result: dbstate.LoginWorks}
+	sample, err := h.sampleLogins(ctx, l.conn)
+	if err != nil {
+		return dbstate.Logins{}
 	}
 	out := dbstate.Logins{
-		Result: dbstate.RefusesForGood, Why: fmt.Sprintf("init_connect fails with error %d", number(err)),
+		Result: h.login.evidence.Weigh(sample), Why: fmt.Sprintf("init_connect fails with error %d", failure),
 		Remedy: "correct init_connect; administrators can still log in",
 	}
-	if rows, _ = read(ctx, l.conn, h.kind.InitUnsaved); len(rows) > 0 && h.startsWithoutInitConnect(ctx) {
-		out.Result = dbstate.RefusesUntilRestart
+	if out.Result == dbstate.RefusesUntilRestart {
+		if rows, _ = read(ctx, l.conn, h.kind.InitUnsaved); len(rows) == 0 || !h.startsWithoutInitConnect(ctx) {
+			out.Result = dbstate.RefusesForGood
+		}
 	}
 	return out
+}
+
+// suspicion is what a [refusal.Evidence] is about.
+type suspicion struct {
+	server    local.Process
+	statement string
+	failure   uint16
+}
+
+// mostDatabases limits the search for a default database in which a statement works.
+const mostDatabases = 200
+
+// failsEverywhere returns the error of a statement that fails whichever database a client names, or 0.
+// It changes the session's settings.
+func failsEverywhere(ctx context.Context, c *sql.Conn, statement string) uint16 {
+	if statement == "" || strings.Contains(statement, ";") { // PREPARE runs nothing, but takes only one statement
+		return 0
+	}
+	prepare := func() uint16 {
+		_, err := c.ExecContext(ctx, "PREPARE init_connect FROM ?", statement)
+		return number(err)
+	}
+	_, _ = c.ExecContext(ctx, "SET sql_mode = DEFAULT, lock_wait_timeout = 1") // a failure shows below
+	failure := prepare()
+	if !slices.Contains(brokenStatement, failure) {
+		return 0
+	} else if failure != errUnknownRoutine { // an unqualified table gives another error without a database
+		return failure
+	}
+	const query = "SELECT DISTINCT routine_schema AS name FROM information_schema.routines " +
+		"WHERE LOCATE(LOWER(routine_name), LOWER(?)) LIMIT ?"
+	databases, err := read(ctx, c, query, statement, mostDatabases)
+	if err != nil || len(databases) == mostDatabases {
+		return 0
+	}
+	for _, d := range databases {
+		_, err := c.ExecContext(ctx, "USE `"+strings.ReplaceAll(d["name"], "`", "``")+"`")
+		if err != nil || !slices.Contains(brokenStatement, prepare()) {
+			return 0
+		}
+	}
+	return failure
+}
+
+func (h *Host) sampleLogins(ctx context.Context, c *sql.Conn) (s refusal.Sample, err error) {
+	const query = "SHOW GLOBAL STATUS WHERE variable_name IN ('Connections', 'Aborted_clients', 'Aborted_connects')"
+	s.At, s.Own = time.Now(), h.login.dials.Load()
+	counters, err1 := read(ctx, c, query)
+	sessions, err2 := read(ctx, c, "SHOW PROCESSLIST")
+	into := map[string]*int64{"Connections": &s.Connections, "Aborted_clients": &s.Aborted, "Aborted_connects": &s.Denied}
+	for _, r := range counters {
+		*into[r["variable_name"]], _ = strconv.ParseInt(r["value"], 10, 64)
+	}
+	for _, r := range sessions {
+		if port, known := clientPort(r["host"]); known && port == 0 {
+			continue
+		}
+		id, _ := strconv.ParseInt(r["id"], 10, 64)
+		s.Remote = append(s.Remote, id)
+		isClient := !slices.Contains([]string{Account, h.kind.Member, "unauthenticated user"}, r["user"])
+		if isClient && slices.Contains([]string{"Sleep", "Query", "Execute"}, r["command"]) {
+			s.Clients = append(s.Clients, id)
+		}
+	}
+	return s, cmp.Or(err1, err2)
 }
 
 // startsWithoutInitConnect reports whether the option files are known not to set init_connect. The

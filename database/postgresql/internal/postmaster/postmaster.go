@@ -50,6 +50,21 @@ func (data Of) Working() []local.Process {
 	return slices.DeleteFunc(data.All(), func(p local.Process) bool { return gauge.StatOf(p.ID).Exiting })
 }
 
+// Clients are the processes that serve a TCP connection. Those of replicas are left out.
+func (data Of) Clients() []local.Process {
+	return slices.DeleteFunc(data.All(), func(p local.Process) bool { return !servesClient(Title(p)) })
+}
+
+// remoteTitle has the client's address and port, and then the activity.
+var remoteTitle = regexp.MustCompile(`^postgres: .*\S\(\d+\) (\S*)`)
+
+// servesClient is false until the login has worked.
+func servesClient(title string) bool {
+	match := remoteTitle.FindStringSubmatch(title)
+	return match != nil && !strings.Contains(title, " walsender ") &&
+		!slices.Contains([]string{"", "initializing", "authentication", "startup"}, match[1])
+}
+
 // Emptied reports whether a shutdown has left only the postmaster, which frees the shared memory
 // and ends. The status is read before the processes, because no session begins after it.
 func (data Of) Emptied(l Run) bool {

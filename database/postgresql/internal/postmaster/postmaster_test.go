@@ -24,3 +24,19 @@ func TestAPidFileThatIsALinkIsNotRead(t *testing.T) {
 		t.Errorf("the process is %d", got)
 	}
 }
+
+func TestOnlyALoggedInTCPSessionServesAClient(t *testing.T) {
+	for title, want := range map[string]bool{
+		"postgres: 15/main: app shop 10.0.0.9(41234) idle ":                  true,
+		"postgres: app shop fd00::9(41234) INSERT waiting for 0/3 ":          true,
+		"postgres: app shop 10.0.0.9(41234) startup ":                        false,
+		"postgres: app shop 10.0.0.9(41234) authentication ":                 false,
+		"postgres: postgres postgres [local] idle ":                          false,
+		"postgres: walsender solevip_replica 10.0.0.2(41234) streaming 0/3 ": false,
+		"postgres: checkpointer ":                                            false,
+	} {
+		if servesClient(title) != want {
+			t.Errorf("%q: want %v", title, want)
+		}
+	}
+}

@@ -1,0 +1,76 @@
+// Package refusal weighs the evidence that a MariaDB or MySQL server refuses its clients. A broken
+// init_connect only suggests that: accounts with an administrator's privileges skip the statement, and
+// some applications have them. The package reads no server and no clock.
+package refusal
+
+import (
+	"slices"
+	"time"
+
+	"github.com/solevip/solevip/database/dbstate"
+)
+
+// quietTime is how long no login may have worked before a restart.
+const quietTime = 30 * time.Second
+
+// Sample is a server's counters and sessions at one test login.
+type Sample struct {
+	At time.Time
+	// Connections counts all attempts to connect, and so is the newest session's number. Own counts
+	// those of this daemon.
+	Connections, Own int64
+	// Aborted counts the sessions that ended with an error, as after a failed init_connect. Denied
+	// counts the attempts that failed earlier.
+	Aborted, Denied int64
+	// Remote has the numbers of all TCP sessions, and Clients those that are logged in and not solevip's.
+	Remote, Clients []int64
+}
+
+func (s Sample) others() int64 { return s.Connections - s.Own }
+
+// Evidence is about one broken statement in one run of a server. The zero value has none.
+type Evidence struct {
+	samples     int
+	first, last Sample
+	refused     bool
+
+	// A login that ends between two samples shows only in the counters. One that is under way looks
+	// the same, so a rise counts if two samples in a row have it.
+	admitted, mostAdmitted int64
+	admittedAt             time.Time
+}
+
+// Weigh takes the next sample, and returns the worst result that the evidence supports.
+func (e *Evidence) Weigh(s Sample) dbstate.LoginResult {
+	last := e.last
+	if e.samples, e.last = e.samples+1, s; e.samples == 1 {
+		e.first = s
+	}
+	// The other members' probes are refused too, until those members learn of the first result.
+	if e.samples > 2 && s.Aborted > last.Aborted && s.others() > last.others() {
+		e.refused = true
+	}
+	admitted := s.others() - e.first.others() - (s.Aborted - e.first.Aborted) - (s.Denied - e.first.Denied)
+	for _, id := range s.Remote {
+		if id > e.first.Connections {
+			admitted--
+		}
+	}
+	if lasting := min(admitted, e.admitted); lasting > e.mostAdmitted {
+		e.mostAdmitted, e.admittedAt = lasting, s.At
+	}
+	e.admitted = admitted
+	survives := slices.ContainsFunc(s.Clients, func(id int64) bool {
+		return id > e.first.Connections && slices.Contains(last.Clients, id)
+	})
+	switch {
+	case survives:
+		e.admittedAt = s.At
+		return dbstate.MayRefuse
+	case !e.refused:
+		return dbstate.MayRefuse
+	case s.At.Sub(e.admittedAt) < quietTime: // it may be an administrator, so a switchover can still help
+		return dbstate.RefusesForGood
+	}
+	return dbstate.RefusesUntilRestart
+}
