@@ -93,6 +93,9 @@ type Probe interface {
 	// transaction that has written or locked a row, a long statement that writes, and a backup. It
 	// leaves out transactions that have only read, prepared ones, and solevip's own.
 	Unfinished(ctx context.Context) ([]Work, error)
+	// Greet connects to another member's server at a VIP or node port, as a client does. On default
+	// settings a success leaves no trace in that server's log or error counters.
+	Greet(ctx context.Context, server dbstate.Peer, at netip.AddrPort) dbstate.Greeting
 	// FeedsRewind reports whether another member's rewind is reading from this server now. A
 	// switchover would interrupt it.
 	FeedsRewind(ctx context.Context) (bool, error)

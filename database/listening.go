@@ -20,6 +20,8 @@ type Listening struct {
 	Fixed bool
 	// BindsAny says that the server can bind an address that the node lacks, without ip_nonlocal_bind.
 	BindsAny bool
+	// Disabled is the setting that keeps the server from listening on TCP at all, or "".
+	Disabled string
 	// ExtraPort is a second port to which the setting applies, or 0.
 	ExtraPort uint16
 }

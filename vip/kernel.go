@@ -301,13 +301,7 @@ func (k *Kernel) Survey() (Survey, error) {
 	now := k.clock()
 	up := where(k.groups.all, func(g *group) bool { return g.permit.Valid(now) && now < g.openUntil && len(g.allowed) > 0 })
 	s := surveyor{conn: k.links, prober: k.prober, links: k.findLinks(up), routes: reach.NewRoutes(k.links, k.addresses.Networks())}
-	out, err := s.survey(up, k.clock())
-	for _, g := range where(k.groups.all, hasNodePort) { // also on a standby, where there is time to fix it
-		for _, p := range g.nodePort.Unserved(g.name) {
-			out.add(g.name, p)
-		}
-	}
-	return out, err
+	return s.survey(up, k.clock())
 }
 
 // Watch signals that it is time to Reconcile: another program has changed addresses, links or

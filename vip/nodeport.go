@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -53,21 +52,5 @@ func (p NodePort) Taken(group string) []problem.Problem {
 	return []problem.Problem{{
 		Code: problem.NodePortTaken, Group: group, Remedy: "give that program another port, or change node_port",
 		What: fmt.Sprintf("a program listens on %v, but node_port %d of %s takes all connections to that port", netip.AddrPortFrom(other[0], p.Port), p.Port, group),
-	}}
-}
-
-// Unserved reports a server that doesn't listen on the port's private address. It ignores one that
-// is down, or listens only on loopback, which db init corrects.
-func (p NodePort) Unserved(group string) []problem.Problem {
-	own := slices.DeleteFunc(conns.Listeners(p.Server), netip.Addr.IsLoopback)
-	target := subject.OfNodePort(p.Port)[0]
-	if len(own) == 0 || slices.ContainsFunc(own, netip.Addr.IsUnspecified) || slices.Contains(own, target) {
-		return nil
-	}
-	return []problem.Problem{{
-		Code: problem.NodePortUnserved, Group: group,
-		Remedy: "run solevip db init on that node; it restarts the server",
-		What: fmt.Sprintf("node_port %d of %s needs a database server that also listens on %v",
-			p.Port, group, target),
 	}}
 }

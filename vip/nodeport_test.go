@@ -221,12 +221,12 @@ func TestNodePort(t *testing.T) {
 	play("reports wrong listeners", func(t *testing.T, s portStage) {
 		must(TryNodePort())
 		s.listenAt(s.nodeFile, "127.0.0.1:6000")
-		s.listenAt(s.nodeFile, "10.99.0.1:6001")
 		for port, want := range map[NodePort][]problem.Code{
-			{5000, heldPort}: nil, {5000, 6000}: nil, {6000, heldPort}: {problem.NodePortTaken}, {5000, 6001}: {problem.NodePortUnserved},
+			{5000, heldPort}: nil, {5000, 6000}: nil, {6000, heldPort}: {problem.NodePortTaken},
 		} {
 			s.inside(s.nodeFile, func() {
-				if got := convert(append(port.Taken("db"), port.Unserved("db")...), func(p problem.Problem) problem.Code { return p.Code }); !slices.Equal(got, want) {
+				got := convert(port.Taken("db"), func(p problem.Problem) problem.Code { return p.Code })
+				if !slices.Equal(got, want) {
 					t.Errorf("%v: got %v, want %v", port, got, want)
 				}
 			})

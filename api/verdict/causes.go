@@ -22,7 +22,7 @@ func (n Node) fenced(name string) problem.Problem {
 
 // OutOfReach is the cause for addresses that are up where clients get no answer, from the holder's problem.
 func OutOfReach(p problem.Problem) Cause {
-	if p.ReportedBy = ""; p.Code != problem.NodePortUnserved {
+	if p.ReportedBy = ""; !p.LacksListener() {
 		p.What = "clients can't reach the VIP on " + p.Node
 	}
 	return Cause{Problem: p}

@@ -80,9 +80,9 @@ type Group struct {
 	// Broken is why clients get no service, though the addresses may be up: the database takes no
 	// writes, say.
 	Broken Cause
-	// NotListening is an address at which the holder's server doesn't listen. That is no proof of an
-	// outage, because a proxy may serve the address.
-	NotListening problem.Problem
+	// Unanswered is another member's report that its probes of the VIP or node port get no answer. That
+	// is no proof of an outage, because the fault may be on that member's side.
+	Unanswered problem.Problem
 	// Overdue says that the holder's report on its database is late, although its lease still runs.
 	Overdue  bool
 	Services Services

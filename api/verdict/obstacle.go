@@ -99,9 +99,6 @@ func (c *Cluster) againstTakeOver(g *Group, m Member) obstacle {
 	if !c.Expired.IsZero() {
 		return obstacle{stage: stageCluster, Cause: Cause{Problem: c.Expired}}
 	}
-	if !g.NotListening.IsZero() {
-		return obstacle{stage: stageCluster, Cause: Cause{Problem: g.NotListening}}
-	}
 	// A lock comes last: it is notified late, and must not hide another cause.
 	if lock := c.Nodes[m.Name].Locks[g.Holder]; !lock.IsZero() && m.Doubt.IsZero() && g.Fence && !g.Watched {
 		return obstacle{stage: stageFence, Cause: Cause{Problem: lock}}

@@ -11,11 +11,13 @@ import (
 // Of is the verdict on a group.
 func (c *Cluster) Of(g *Group) api.Verdict {
 	v := c.ofAddresses(g)
-	// A doubt about the holder's services hides nothing that is known to be wrong.
+	// A doubt about the holder hides nothing that is known to be wrong.
 	switch {
 	case v.UpOn == "" || v.State == api.StateNoFailover:
 	case !g.Services.Unsure.IsZero():
 		return because(api.StateUnknown, "", g.Services.Unsure)
+	case !g.Unanswered.IsZero():
+		return because(api.StateUnknown, "", Cause{Problem: g.Unanswered})
 	case g.VRRP && g.Services.Unheard:
 		return because(api.StateUnknown, g.Holder, servicesUnheard(g.Holder))
 	}

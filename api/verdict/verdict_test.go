@@ -71,8 +71,15 @@ func sealed(w *world) {
 }
 
 func primaryLacksVIP(w *world) {
-	w.NotListening = problem.Problem{
-		Code: problem.DatabaseNotListening, Node: "db1", What: "db1 doesn't listen on the VIP", Remedy: "add it",
+	w.Broken = OutOfReach(problem.Problem{
+		Code: problem.DatabaseNotListening, Node: "db1", Device: "10.0.0.100",
+		What: "db1 doesn't listen on the VIP", Remedy: "add it",
+	})
+}
+
+func probeFails(w *world) {
+	w.Unanswered = problem.Problem{
+		Code: problem.DatabaseUnanswered, Node: "db1", What: "db2 gets no answer", Remedy: "open the port",
 	}
 }
 
@@ -100,6 +107,7 @@ const (
 	ready      = "✓ orders is up on db1; db2 can take over"
 	noFailover = "! orders is up on db1; no failover is possible: "
 	down       = "✕ orders is down: "
+	cantTell   = "? can't tell whether orders is up: "
 )
 
 var verdicts = []struct {
@@ -109,7 +117,10 @@ var verdicts = []struct {
 }{
 	{nil, "", ready},
 	{[]change{expiredOn("arb")}, problem.CertificateInvalid, noFailover + "the certificate of arb expired"},
-	{[]change{primaryLacksVIP}, problem.DatabaseNotListening, noFailover + "db1 doesn't listen on the VIP"},
+	{[]change{primaryLacksVIP}, problem.DatabaseNotListening, down + "db1 doesn't listen on the VIP"},
+	{[]change{probeFails}, problem.DatabaseUnanswered, cantTell + "db2 gets no answer"},
+	{[]change{probeFails, primaryLacksVIP}, problem.DatabaseNotListening, down + "db1 doesn't listen on the VIP"},
+	{[]change{probeFails, expiredOn("arb")}, problem.CertificateInvalid, noFailover + "the certificate of arb expired"},
 	{[]change{leased, noPath, maintenance}, "", ready},
 	{[]change{noPath, func(w *world) { w.Watched = true }}, "", ready},
 	{[]change{third, noPath}, "", "✓ orders is up on db1; db3 can take over"},

@@ -24,7 +24,9 @@ func (in *installer) Listening(ctx context.Context) (database.Listening, error) 
 	for _, r := range rows {
 		switch list := pgsql.SplitList(r["setting"]); {
 		case r["seqno"] == "0":
-			l.Running = list
+			if l.Running = list; strings.TrimSpace(r["setting"]) == "" {
+				l.Disabled = l.Name
+			}
 		case strings.HasSuffix(r["sourcefile"], "/"+datadir.SettingsFile):
 			l.Written = list
 		default:

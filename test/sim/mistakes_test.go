@@ -38,7 +38,7 @@ func simulatedMistakes() []mistake {
 		ailmentMistakes, refusalMistakes, ackMistakes, replacementMistakes, moveMistakes, handOverMistakes,
 		admissionMistakes, rehearsalMistakes, rejoinMistakes, rebuildMistakes, restartMistakes, speedMistakes,
 		verdictMistakes, greenMistakes, forecastMistakes, serviceMistakes, failsafeMistakes, asyncMistakes,
-		screenMistakes, foundOffMistakes, reportedUpMistakes,
+		screenMistakes, endpointMistakes, foundOffMistakes, reportedUpMistakes,
 		unfencedMistakes, failbackMistakes, drainMistakes, slotMistakes,
 		powerOnMistakes, followerMistakes, cutOffMistakes, outdatedMistakes, differenceMistakes,
 	)

@@ -26,6 +26,7 @@ import (
 // whatever it wants of the world, and each reading of its clock, goes through here.
 type Process struct {
 	*daemon.Daemon
+	endpointWatch
 	n        *Node
 	boot     arbiter.Boot
 	file     file
@@ -147,6 +148,7 @@ func (p *Process) options() daemon.Options {
 		Trial: p.trial, Exclusive: true, Machine: fmt.Sprintf("machine-%d", n.index), RejoinManually: n.manual, RunDir: n.runDir, Clock: p.clock, Hook: p.hook, Stuck: n.stuckHook, Ledger: &line{p}, Kernel: &netlink{p}, Copies: &courier{p},
 		Fencing: map[string]*fence.Plan{}, Log: slog.New(&diary{p: p}), StateDir: n.stateDir(), ReconnectGrace: w.plan.Grace,
 	}
+	o.Inspect = p.endpointProblems
 	if w.plan.Probes {
 		o.Reachable, o.Pings = p.probe, p.probe
 	}

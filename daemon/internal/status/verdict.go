@@ -24,6 +24,7 @@ type judge struct {
 	unreachable map[nodeGroup]api.Problem   // why clients can't reach the group
 	lacks       map[nodeGroup]api.Problem   // an address that the node's configuration lacks
 	unready     map[nodeGroup]api.Problem   // why a takeover would fail; without a group, for all groups
+	unanswered  map[nodeGroup]api.Problem   // another member's failed probe of the node
 	conflicts   map[nodeGroup]api.Problem   // an address that another host has
 	files       map[string]confdiff.Summary // of the nodes with another configuration
 	members     []verdict.Member            // a buffer that each verdict reuses
@@ -34,6 +35,7 @@ func newJudge(snap *snapshot.Snapshot, quorum bool) *judge {
 	j := &judge{
 		snap: snap, cl: cl, unreachable: map[nodeGroup]api.Problem{}, lacks: map[nodeGroup]api.Problem{},
 		conflicts: map[nodeGroup]api.Problem{}, unready: map[nodeGroup]api.Problem{}, files: map[string]confdiff.Summary{},
+		unanswered: map[nodeGroup]api.Problem{},
 	}
 	j.cluster = verdict.Cluster{
 		Self: cl.Self, Quorum: quorum, Joined: cl.Record.Nodes[cl.Self].Boot == cl.Boot, Voters: cl.Health.Voters, Nodes: map[string]verdict.Node{},
@@ -91,10 +93,15 @@ func (j *judge) addNode(n snapshot.Node) {
 // noteProblems keeps those of a node's problems that bear on a verdict.
 func (j *judge) noteProblems(node string, all []api.Problem) {
 	for _, p := range all {
-		switch p.ReportedBy = ""; p.Code {
+		if p.ReportedBy = ""; p.LacksListener() {
+			j.unreachable[nodeGroup{node, p.Group}] = p
+		}
+		switch p.Code {
+		case problem.DatabaseUnanswered:
+			j.unanswered[nodeGroup{p.Node, p.Group}] = p
 		case problem.GatewayStale:
 			j.unreachable[nodeGroup{node, p.Group}] = p
-		case problem.NoRouteToClients, problem.NodePortUnserved:
+		case problem.NoRouteToClients:
 			j.unreachable[nodeGroup{node, p.Group}], j.lacks[nodeGroup{node, p.Group}] = p, p
 		case problem.OtherFile:
 			j.lacks[nodeGroup{node, p.Group}] = p
@@ -202,9 +209,7 @@ func (j *judge) forecast(g *snapshot.Group, s *api.Group) (api.Verdict, []verdic
 	if p, is := j.unreachable[nodeGroup{s.Holder, g.Name}]; is && s.Held && facts.Broken.IsZero() {
 		facts.Broken = verdict.OutOfReach(p)
 	}
-	if p := j.unready[nodeGroup{s.Holder, g.Name}]; p.Code == problem.DatabaseNotListening {
-		facts.NotListening = p
-	}
+	facts.Unanswered = j.unanswered[nodeGroup{s.Holder, g.Name}]
 	if s.Suspect != "" {
 		facts.Blocked, facts.FormerBoot = Blocked(j.cl, in), j.cl.Record.Nodes[s.Suspect].Boot != in.Suspect
 		facts.AwaitsSuccessor = j.cl.Record.AwaitsSuccessor(in)

@@ -257,8 +257,7 @@ func (h *Host) Verifies(source dbstate.Peer) bool {
 // errHostBlocked is a server's answer to a machine that has connected too often without logging in.
 const errHostBlocked = 1129
 
-// RemoteAs is a connection to another node's server, with any account.
-func (h *Host) RemoteAs(ctx context.Context, user, password string, peer dbstate.Peer) (*Session, error) {
+func (h *Host) remoteConfig(user, password string, peer dbstate.Peer) (*mysql.Config, error) {
 	config := mysql.NewConfig()
 	config.User, config.Passwd, config.Net, config.Addr, config.DBName = user, password, "tcp", peer.Address.String(), daemonSchema
 	tls, err := h.accounts.TLS().Config(peer.Address.Addr())
@@ -267,6 +266,15 @@ func (h *Host) RemoteAs(ctx context.Context, user, password string, peer dbstate
 	}
 	// The password isn't sent in the clear without TLS, either.
 	config.TLS, config.AllowFallbackToPlaintext = tls, !h.accounts.TLS().Required()
+	return config, nil
+}
+
+// RemoteAs is a connection to another node's server, with any account.
+func (h *Host) RemoteAs(ctx context.Context, user, password string, peer dbstate.Peer) (*Session, error) {
+	config, err := h.remoteConfig(user, password, peer)
+	if err != nil {
+		return nil, err
+	}
 	reach := h.reach
 	if h.Trust.Active() {
 		reach = h.reachVerified

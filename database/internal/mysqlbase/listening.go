@@ -24,13 +24,16 @@ var (
 // Listening does the work of [database.Driver.Listening]. Path is solevip's option file, or "".
 func (h *Host) Listening(ctx context.Context, path string) (database.Listening, error) {
 	l := database.Listening{Name: "bind_address", Fixed: path == ""}
-	rows, err := h.rows(ctx, "SHOW GLOBAL VARIABLES WHERE variable_name IN ('bind_address', 'extra_port')")
+	const query = "SHOW GLOBAL VARIABLES WHERE variable_name IN ('bind_address', 'extra_port', 'skip_networking')"
+	rows, err := h.rows(ctx, query)
 	if err != nil {
 		return l, err
 	}
 	for _, r := range rows {
 		if r["variable_name"] == "bind_address" {
 			l.Running = splitAddresses(r["value"])
+		} else if r["value"] == "ON" {
+			l.Disabled = r["variable_name"]
 		} else if port, err := strconv.ParseUint(r["value"], 10, 16); err == nil {
 			l.ExtraPort = uint16(port)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/doctor"
 	"github.com/solevip/solevip/cmd/solevip/internal/reload"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/databases"
+	"github.com/solevip/solevip/cmd/solevip/internal/wire/listening"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/network"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/internal/problem"
@@ -27,7 +28,7 @@ func nodePortProblems(conf config.Config, node string) (all []problem.Problem) {
 			all = append(all, problem.Problem{Code: problem.NodePortTaken, Group: g.Name, What: fault, Remedy: "change node_port"})
 		} else {
 			p := network.NodePorts(conf, node)[g.Name]
-			all = slices.Concat(all, p.Taken(g.Name), p.Unserved(g.Name))
+			all = slices.Concat(all, p.Taken(g.Name), listening.UnservedNodePort(g, node, p.Server))
 		}
 	}
 	return all

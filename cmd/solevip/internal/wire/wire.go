@@ -172,6 +172,7 @@ func (w *Wiring) addGroups(o *daemon.Options) (err error) {
 	}
 	if kernel.Kernel != nil {
 		b.databases.WatchListening(o)
+		b.databases.ProbeEndpoints(o)
 	}
 	w.sockets.WatchInterfaces()
 	startup.AddProblems(o, b.checks.Problems)

@@ -3,19 +3,23 @@ package databases
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/netip"
 	"slices"
 	"sync/atomic"
 	"time"
 
+	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/listening"
+	"github.com/solevip/solevip/cmd/solevip/internal/wire/probing"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/locate"
 	"github.com/solevip/solevip/database/transfer"
+	"github.com/solevip/solevip/database/vipprobe"
 	"github.com/solevip/solevip/internal/dbkind"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/vip"
@@ -132,9 +136,39 @@ func (b *Builder) WatchListening(o *daemon.Options) {
 		at := s.found
 		at.Place = s.Place
 		own := listening.New(b.env.Conf, b.env.Paths.Config, b.env.Node, g, at, s.driver)
-		w := listening.NewWatcher(own, b.env.Log)
+		w := listening.NewWatcher(own, func(ctx context.Context) bool { return b.isInUse(ctx, name) }, b.env.Log)
 		startup.AddProblems(o, w.Problems)
 		b.env.Go("listening addresses of "+name, w.Run)
+	}
+}
+
+// isInUse reports whether this node's server of a group is the writable primary, or replicates.
+func (b *Builder) isInUse(ctx context.Context, group string) bool {
+	s, _ := b.status(ctx) // without one nothing is known
+	return vipprobe.InUse(s, group)
+}
+
+// status fails until the daemon runs.
+func (b *Builder) status(ctx context.Context) (api.Status, error) {
+	d := b.daemon.Load()
+	if d == nil {
+		return api.Status{}, errors.New("the daemon has not started")
+	}
+	return d.Status(ctx)
+}
+
+// ProbeEndpoints connects to the VIPs and node ports that other members hold, until the cleanup.
+func (b *Builder) ProbeEndpoints(o *daemon.Options) {
+	servers := map[string]probing.Server{}
+	for name, s := range b.servers {
+		if s.driver != nil {
+			servers[name] = s.driver
+		}
+	}
+	if len(servers) > 0 {
+		p := probing.New(b.env.Conf, servers, b.env.Paths.StateDir, b.status, b.env.Log)
+		startup.AddProblems(o, p.Problems)
+		b.env.Go("probes of the databases' VIPs", p.Run)
 	}
 }
 

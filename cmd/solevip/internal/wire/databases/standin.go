@@ -158,3 +158,7 @@ func (u unreachable) Signals(context.Context, string) (dbstate.Signals, error) {
 
 // Source is never asked for, because the daemon serves no data of a server that wasn't found.
 func (u unreachable) Source() verify.Source { return nil }
+
+func (u unreachable) Greet(context.Context, dbstate.Peer, netip.AddrPort) dbstate.Greeting {
+	return dbstate.Greeting{Failure: u.why.Error()}
+}

@@ -1,4 +1,5 @@
-// Package listening keeps a database server closed at the addresses that the cluster doesn't need.
+// Package listening keeps a database server closed at the addresses that the cluster doesn't need,
+// and reports a server that doesn't listen where its clients arrive.
 // It has the parts of db init, db detach, the server's unit and the daemon in that. Package exposure
 // makes the decisions, and package portfilter enforces them.
 package listening
@@ -23,7 +24,6 @@ import (
 	"github.com/solevip/solevip/database/locate"
 	"github.com/solevip/solevip/internal/host/durable"
 	"github.com/solevip/solevip/internal/host/portfilter"
-	"github.com/solevip/solevip/vip"
 )
 
 // Server is a group's database server on this node.
@@ -35,6 +35,7 @@ type Server struct {
 	file        policyFile
 
 	cluster, required exposure.Set // see exposure.Facts
+	endpoints         []endpoint
 }
 
 // New finds the addresses that a node needs by the configuration from a file.
@@ -57,6 +58,7 @@ func New(conf config.Config, file, node string, g config.Group, at locate.Found,
 	if at.BackendPort == 0 { // otherwise the connections arrive at a proxy
 		s.required = exposure.Of(required...)
 	}
+	s.endpoints = endpointsOf(conf, g.Name, at.Port, at.BackendPort != 0)
 	return s
 }
 
@@ -73,27 +75,14 @@ func findBackendPort(at locate.Found, stored *exposure.Policy) uint16 {
 	return at.BackendPort
 }
 
-// groupAddresses lists the VIPs and node ports of a group and its readers. A server that listens
-// only on IPv4 serves a node port, too. A link-local VIP may only be there for VRRP.
+// groupAddresses lists the VIPs and node ports of a group and its readers.
 func groupAddresses(conf config.Config, group string) (required, optional []netip.Addr) {
-	add := func(a netip.Addr, isOptional bool) {
-		if isOptional {
-			optional = append(optional, a)
-		} else {
-			required = append(required, a)
-		}
-	}
 	for _, g := range conf.Groups {
-		if g.Name != group && g.Reads != group {
-			continue
-		}
-		for _, in := range g.Instances {
-			for _, a := range in.All() {
-				add(a.Prefix.Addr(), a.Prefix.Addr().IsLinkLocalUnicast())
-			}
-		}
-		for _, a := range vip.NodePortTargets(g.NodePort) {
-			add(a, a.Is6())
+		if g.Name == group || g.Reads == group {
+			vips, optionalVIPs := vipsOf(g)
+			targets, optionalTargets := nodePortTargets(g)
+			required = slices.Concat(required, vips, targets)
+			optional = slices.Concat(optional, optionalVIPs, optionalTargets)
 		}
 	}
 	return required, optional

@@ -16,15 +16,17 @@ import (
 )
 
 const (
-	checkEvery    = time.Second
-	rereadEvery   = 30 // checks between two readings of the operator's files
-	firstAttempts = 5  // checks in a row that ask a server which has just started
-	readWithin    = 5 * time.Second
+	checkEvery     = time.Second
+	rereadEvery    = 30 // checks between two readings of the operator's files
+	firstAttempts  = 5  // checks in a row that ask a server which has just started
+	askSilentEvery = 5  // checks between two questions to a server without a TCP socket
+	readWithin     = 5 * time.Second
 )
 
 // Watcher is the daemon's part. It keeps the policy and the filter current, and reports problems.
 type Watcher struct {
 	server   *Server
+	inUse    func(context.Context) bool
 	log      *slog.Logger
 	problems atomic.Pointer[[]problem.Problem]
 
@@ -33,11 +35,16 @@ type Watcher struct {
 	age      int                   // of facts, or else of the sockets, in checks
 	attached exposure.Set          // what the filter of those sockets admits; nil if not known
 	tabled   *exposure.Policy      // the policy with which this process last wrote the table
+
+	setUp    bool   // inUse has been true
+	noSocket int    // counts the checks that find no socket, to time the questions
+	disabled string // the setting that explains that, by the server's last answer
 }
 
-// NewWatcher returns a watcher that has not run yet.
-func NewWatcher(s *Server, log *slog.Logger) *Watcher {
-	w := &Watcher{server: s, log: log.With("component", "listening", "group", s.group)}
+// NewWatcher returns a watcher that has not run yet. InUse reports whether the server is the primary
+// or replicates, which shows that db init has run.
+func NewWatcher(s *Server, inUse func(context.Context) bool, log *slog.Logger) *Watcher {
+	w := &Watcher{server: s, inUse: inUse, log: log.With("component", "listening", "group", s.group)}
 	w.problems.Store(new([]problem.Problem))
 	return w
 }
@@ -77,10 +84,13 @@ func (w *Watcher) check(ctx context.Context) {
 	}
 	if settled {
 		w.refreshFacts(ctx, p)
-		found = append(found, w.judge(p)...)
+		found = append(found, w.judge(ctx, p)...)
+	}
+	if w.refreshDisabled(ctx, len(sockets) == 0 && err2 == nil); w.disabled != "" && w.isSetUp(ctx) {
+		found = append(found, w.server.disabledProblems(w.disabled)...)
 	}
 	for i := range found {
-		found[i].Node, found[i].Group = w.server.node, w.server.group
+		found[i].Node, found[i].Group = w.server.node, cmp.Or(found[i].Group, w.server.group)
 	}
 	w.problems.Store(&found)
 }
@@ -159,25 +169,46 @@ func (w *Watcher) refreshFacts(ctx context.Context, p *exposure.Policy) {
 	}
 }
 
-// judge ignores a server that has always listened on loopback only, because db init is still to come.
-func (w *Watcher) judge(p *exposure.Policy) []problem.Problem {
+// refreshDisabled asks a server without a TCP socket for the reason. The lack alone proves nothing: the
+// server may be down, or run in a container with a network of its own.
+func (w *Watcher) refreshDisabled(ctx context.Context, noSocket bool) {
+	if !noSocket {
+		w.noSocket, w.disabled = 0, ""
+		return
+	}
+	if w.noSocket++; w.noSocket <= 0 || w.noSocket%askSilentEvery != 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, readWithin)
+	defer cancel()
+	l, err := w.server.driver.Listening(ctx)
+	if w.disabled = l.Disabled; err == nil && l.Disabled == "" {
+		w.noSocket = -rereadEvery // ask less often
+	}
+}
+
+func (w *Watcher) isSetUp(ctx context.Context) bool {
+	w.setUp = w.setUp || w.inUse(ctx)
+	return w.setUp
+}
+
+// judge ignores a server that listens only on loopback while db init is still to come.
+func (w *Watcher) judge(ctx context.Context, p *exposure.Policy) []problem.Problem {
 	s := w.server
 	var f exposure.Facts
 	if w.facts != nil {
 		f = *w.facts
 	}
-	onPort := slices.DeleteFunc(slices.Clone(w.sockets), func(l portfilter.Listener) bool {
-		return l.Address.Port() != s.port
-	})
-	f.Stored, f.Bound, f.Required = p, boundBy(onPort), s.required
+	f.Stored, f.Bound, f.Required = p, boundOn(s.port, w.sockets), s.required
+	if f.Bound.IsLoopback() && len(s.required) > 0 && p == nil && f.Source != exposure.Solevip && !w.isSetUp(ctx) {
+		return nil
+	}
 	command := problem.Solevip("db", "init", s.group)
-	switch missing := f.Missing(); {
-	case len(missing) > 0 && (!f.Bound.IsLoopback() || p != nil || f.Source == exposure.Solevip):
-		return []problem.Problem{{
-			Code:   problem.DatabaseNotListening,
-			What:   fmt.Sprintf("the database server of %s on %s doesn't listen on %v", s.group, s.node, missing),
-			Remedy: "to add that, with a restart of the server", Command: command, RunOn: s.node,
-		}}
+	switch unserved := s.unserved(f.Bound); {
+	case len(unserved) > 0:
+		return unserved
+	case len(f.Missing()) > 0: // the address for replication
+		return []problem.Problem{s.notListening(s.group, f.Missing())}
 	case f.LacksFilter():
 		const what = "the database server of %s is reachable at every address of %s, and the cluster needs only %v"
 		return []problem.Problem{{

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/exposure"
 	"github.com/solevip/solevip/internal/problem"
@@ -24,7 +25,8 @@ const own, vipAddress, other = "10.99.0.1", "10.99.0.100", "10.99.0.2"
 type setting struct {
 	database.Installer // nil: the watcher calls only the two methods below
 
-	now database.Listening
+	now   database.Listening
+	inUse bool
 }
 
 func (s *setting) Listening(context.Context) (database.Listening, error)            { return s.now, nil }
@@ -54,9 +56,10 @@ func newNode(t *testing.T) node {
 		driver: files, node: "db1", group: "orders", unit: "mysql.service", port: 3306,
 		file:    policyFile(filepath.Join(t.TempDir(), "policy")),
 		cluster: setOf(own, vipAddress), required: setOf(own, vipAddress),
+		endpoints: []endpoint{{group: "orders", addresses: setOf(vipAddress), port: 3306}},
 	}
 	nstest.Check(t, s.file.write(exposure.Policy{Ports: []uint16{3306}, Cluster: setOf(own)}))
-	return node{t, files, NewWatcher(s, slog.New(slog.DiscardHandler))}
+	return node{t, files, NewWatcher(s, func(context.Context) bool { return files.inUse }, slog.New(slog.DiscardHandler))}
 }
 
 func (n node) start(address string) net.Listener {
@@ -162,6 +165,44 @@ func TestAServerThatLacksTheVIPIsReported(t *testing.T) {
 	n.now.Written = nil
 	defer n.start("127.0.0.1").Close()
 	n.check(2) // db init is still to come
+	n.inUse = true
+	n.check(1, problem.DatabaseNotListening)
+}
+
+func TestOnlyAMissingEndpointShutsClientsOut(t *testing.T) {
+	n := newNode(t)
+	s := n.watcher.server
+	readers := config.Group{Name: "readers", NodePort: 5001}
+	s.endpoints = append(s.endpoints, endpoint{group: "readers", addresses: setOf(other), port: 3306})
+	expect := func(group string, shutsOut bool, code problem.Code) {
+		t.Helper()
+		n.check(2, code)
+		if p := n.watcher.Problems()[0]; p.Group != group || p.LacksListener() != shutsOut {
+			t.Fatalf("%+v", p)
+		}
+	}
+	defer n.start(vipAddress).Close()
+	expect("readers", true, problem.DatabaseNotListening)
+	defer n.start(other).Close()
+	expect("orders", false, problem.DatabaseNotListening) // only replication lacks its address
+	s.endpoints = append(s.endpoints, nodePortOf(readers, 3306))
+	expect("readers", true, problem.NodePortUnserved)
+	if found := UnservedNodePort(readers, "db1", 3306); len(found) != 1 {
+		t.Errorf("a command finds %v", found)
+	}
+	if found := UnservedNodePort(readers, "db1", 3307); len(found) != 0 {
+		t.Errorf("of a server that is down, a command finds %v", found)
+	}
+}
+
+func TestNoSocketCountsOnlyWithTheServersOwnWord(t *testing.T) {
+	n := newNode(t)
+	n.inUse = true
+	n.check(askSilentEvery) // it may run in a container
+	n.now.Disabled = "skip_networking"
+	n.check(rereadEvery+askSilentEvery, problem.DatabaseNotListening)
+	defer n.start("").Close()
+	n.check(1)
 }
 
 func TestADetachedServerGetsNoTable(t *testing.T) {
