@@ -24,6 +24,7 @@ type Node struct {
 	Tracked   []string // links whose loss is a fault, also those that carry no address
 	Untracked []string // links of Virtual whose loss moves nothing
 	NodePorts []NodePort
+	Databases []uint16 // the ports at which other members reach its database servers
 }
 
 // NodePort is a TCP port that the guard translates to a server's port.

@@ -183,7 +183,7 @@ func (m Machine) Firewall(ruleset string, n Node) []Finding {
 		}
 	}
 	for _, t := range tables {
-		out = append(out, t.closedNodePorts(n)...)
+		out = slices.Concat(out, t.closedNodePorts(n), t.closedDatabases(n))
 	}
 	if len(unproved) > 0 && strings.Contains(m.read("proc/net/ip_tables_names"), "filter") {
 		out = append(out, unchecked("firewall", "the rules of iptables-legacy", "check that they let in IP protocol 112 and the port between the nodes: iptables-legacy -S INPUT"))
@@ -193,6 +193,8 @@ func (m Machine) Firewall(ruleset string, n Node) []Finding {
 		return joinDrops(out)
 	case len(n.NodePorts) > 0 && len(m.traffic(n)) == 0:
 		return []Finding{passed("firewall", "no nftables rule on this node was found to block the node ports")}
+	case len(n.Databases) > 0 && len(m.traffic(n)) == 0:
+		return []Finding{passed("firewall", "no nftables rule on this node was found to block the database")}
 	case len(unproved) > 0:
 		return []Finding{unchecked("firewall", "not seen to pass in both directions: "+strings.Join(unproved, " and "), "no rule on this node was found to be the cause")}
 	}
@@ -201,11 +203,12 @@ func (m Machine) Firewall(ruleset string, n Node) []Finding {
 
 // concerns reports whether a node's packets pass the table, and it isn't our own guard.
 func (t filter) concerns(n Node) bool {
-	four, six := n.Address.Is4() || !n.Address.IsValid() && len(n.NodePorts) > 0, n.Address.Is6()
+	four, six := n.Address.Is4() || !n.Address.IsValid() && len(n.NodePorts)+len(n.Databases) > 0, n.Address.Is6()
 	for _, v := range n.Virtual {
 		four, six = four || v.Address.Is4(), six || v.Address.Is6()
 	}
-	return !strings.HasPrefix(t.name, "solevip_") && (t.family == "inet" || t.family == "ip" && four || t.family == "ip6" && six)
+	ours := strings.HasPrefix(t.name, "solevip_") || strings.HasPrefix(t.name, "listen_solevip_")
+	return !ours && (t.family == "inet" || t.family == "ip" && four || t.family == "ip6" && six)
 }
 
 // obstacles are the rules of a table that seem to stop some traffic.
@@ -243,6 +246,27 @@ func (t filter) closedNodePorts(n Node) (out []Finding) {
 			remedy := fmt.Sprintf("let TCP port %d in from the clients", p.Port)
 			out = append(out, fault(Warning, problem.FirewallRule, "firewall", what, remedy))
 		}
+	}
+	return out
+}
+
+// closedDatabases finds the rules against the database servers' ports. No trial reaches this node's
+// own, and a standby needs its port only after a promotion.
+func (t filter) closedDatabases(n Node) (out []Finding) {
+	for _, port := range n.Databases {
+		kind := traffic{
+			name:    fmt.Sprintf("the database's TCP port %d", port),
+			remedy:  fmt.Sprintf("let TCP port %d in from the other members, and from the clients of a VIP", port),
+			matches: func(rule string) bool { return passesPort(rule, port) },
+		}
+		// Many sites accept some sources at this port, and drop the rest.
+		narrowed := func(r rule) bool { return strings.Contains(r.text, "saddr") || strings.Contains(r.text, "iif") }
+		own := t
+		own.drops = slices.DeleteFunc(slices.Clone(t.drops), narrowed)
+		if slices.ContainsFunc(t.incoming(), kind.matches) {
+			own.drops = nil
+		}
+		out = append(out, own.obstacles(kind)...)
 	}
 	return out
 }

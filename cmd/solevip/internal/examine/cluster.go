@@ -28,6 +28,7 @@ type clusterExam struct {
 	wants   doctor.Node
 	machine doctor.Machine
 	status  api.Status // the daemon's, if machine.Daemon
+	servers []databaseServer
 }
 
 // judgeCluster turns the daemon's status and the trials into findings. Without a daemon, fences has
@@ -137,14 +138,15 @@ func (e *clusterExam) judgePaths(t *trials) (peers, ports, adverts []doctor.Find
 }
 
 func (e *clusterExam) checkFirewall(ctx context.Context, tried doctor.Tried) []doctor.Finding {
-	if tried.Adverts == "" && e.wants.Port == 0 && len(e.wants.NodePorts) == 0 {
+	if tried.Adverts == "" && e.wants.Port == 0 && len(e.wants.NodePorts)+len(e.wants.Databases) == 0 {
 		return nil
 	}
 	m := e.machine
 	m.Tried = tried
 	rules, err := commandOutput(ctx, "nft", "list", "ruleset")
 	found := m.Firewall(rules, e.wants)
-	if err != nil && (doctor.Worst(found) != doctor.OK || tried.Unicast || len(e.wants.NodePorts) > 0) {
+	needsRules := tried.Unicast || len(e.wants.NodePorts)+len(e.wants.Databases) > 0
+	if err != nil && (doctor.Worst(found) != doctor.OK || needsRules) {
 		return []doctor.Finding{{Level: doctor.Unknown, Code: problem.NotChecked, About: "firewall", What: "can't read the firewall rules: " + err.Error(), Remedy: "run as root, with nft installed"}}
 	}
 	return found

@@ -67,19 +67,21 @@ func (e *clusterExam) tryPaths(ctx context.Context) *trials {
 	t := &trials{}
 	var all sync.WaitGroup
 	all.Go(func() { t.peers, t.setupErr = e.greetPeers(ctx) })
-	all.Go(func() { t.ports = e.tryDatabasePorts(ctx) })
+	var blocked []doctor.Port
+	all.Go(func() { t.ports = e.tryCopyPorts(ctx) })
+	all.Go(func() { blocked = e.findBlockedServers(ctx) })
 	all.Go(func() { t.successors = e.trySuccessors(ctx) })
 	t.adverts = e.tryAdverts(ctx)
 	all.Wait()
+	t.ports = append(t.ports, blocked...)
 	t.ended = time.Now()
 	t.status = e.freshStatus(ctx, t)
 	return t
 }
 
-// tryDatabasePorts connects to the port by which other members give copies of their data. It is
-// unused until a server has to be rebuilt. The servers' own ports are left alone: replication shows
-// whether they are open, and MySQL blocks a host that connects too often without logging in.
-func (e *clusterExam) tryDatabasePorts(ctx context.Context) []doctor.Port {
+// tryCopyPorts connects to the port by which other members give copies of their data. It is unused
+// until a server has to be rebuilt.
+func (e *clusterExam) tryCopyPorts(ctx context.Context) []doctor.Port {
 	var ports []doctor.Port
 	for _, g := range ownGroups(e.conf, e.node) {
 		for _, m := range g.Members {
