@@ -1,15 +1,20 @@
 package db_test
 
 import (
+	"context"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/kit/lab"
 	"github.com/solevip/solevip/test/kit/tier"
@@ -27,6 +32,7 @@ func TestServerRefusesEverybody(t *testing.T) {
 	playOn(t, onAll, 0, builtIn{}, scenario{name: "only the sockets are deleted", befall: socketsAreDeleted})
 	playOn(t, onPostgreSQL, 0, builtIn{}, scenario{name: "a library is missing", befall: libraryIsMissing})
 	playOn(t, withBinaryLog, 0, builtIn{}, scenario{name: "init_connect of the option files", befall: initConnectIsConfigured})
+	playOn(t, onAll, 0, builtIn{}, scenario{name: "the application is spared", befall: applicationIsSpared})
 	playOn(t, onMySQL, 0, builtIn{}, scenario{name: "offline_mode", befall: primaryIsOffline})
 }
 
@@ -47,11 +53,28 @@ func (b *bed) refuseEverybody(node string) (awaitRestart func()) {
 		}
 	} else {
 		b.mustDo(node, "SET GLOBAL init_connect = 'SET NAMES no_such_set'")
+		b.keepConnecting(node, pid)
 	}
 	return func() {
 		b.t.Helper()
 		b.await("the server of "+node+" is restarted", func() bool { is := b.serverPID(node); return is != "" && is != pid })
 	}
+}
+
+// keepConnecting has a client try a node's own address every second, while one server process runs.
+func (b *bed) keepConnecting(node, pid string) {
+	ctx, cancel := context.WithCancel(b.t.Context())
+	db := b.engine.open("app", func(ctx context.Context) (net.Conn, error) {
+		return b.Dial(ctx, "client", net.JoinHostPort(ownAddress(node), b.engine.port()))
+	})
+	db.SetMaxIdleConns(0)
+	var client sync.WaitGroup
+	client.Go(func() {
+		for b.serverPID(node) == pid && sleep.For(ctx, time.Second) {
+			_ = db.PingContext(ctx) // the server counts a refusal
+		}
+	})
+	b.t.Cleanup(func() { cancel(); client.Wait(); db.Close() })
 }
 
 // awaitCause waits until every node gives a verdict with a cause on one node.
@@ -177,4 +200,44 @@ func initConnectIsConfigured(b *bed, primary, standby string) {
 	}
 	b.needsNobody()
 	untouched("although a restart could not help")
+}
+
+// applicationIsSpared has faults that keep solevip's accounts out, and not the application's.
+func applicationIsSpared(b *bed, primary, _ string) {
+	b.load.eased.Store(true)
+	untouched := b.untouched(primary)
+	staysUp := func() {
+		for end := now().Add(pastRefusalLimit + 10*time.Second); now().Before(end); time.Sleep(time.Second) {
+			s, err := b.Status(b.t.Context(), primary)
+			if v := lab.GroupOf(s).Verdict; err == nil && v.State == api.StateDown {
+				b.t.Fatalf("clients can log in, but: %+v", v)
+			}
+		}
+	}
+	b.keepConnecting(primary, b.serverPID(primary))
+	if b.isPostgreSQL() {
+		path := b.file(primary, "data/postgresql.conf")
+		settings, err := os.ReadFile(path)
+		b.must(err)
+		b.mustDo(primary, "ALTER ROLE app SET session_preload_libraries = 'plpgsql'")
+		b.must(os.WriteFile(path, fmt.Appendf(nil, "%s\nsession_preload_libraries = 'no_such_library'\n", settings), 0o600))
+		b.signalServer(primary, syscall.SIGHUP)
+		b.tells(primary, "may refuse new clients")
+		staysUp()
+		b.must(os.WriteFile(path, settings, 0o600))
+		b.signalServer(primary, syscall.SIGHUP)
+	} else {
+		b.mustDo(primary, "CREATE FUNCTION shop.tenant() RETURNS INT DETERMINISTIC RETURN 7", "GRANT SUPER ON *.* TO app",
+			"SET GLOBAL init_connect = 'SET @tenant = tenant()'")
+		time.Sleep(10 * time.Second)
+		if out, _ := b.ask(primary, "status"); strings.Contains(out, "init_connect") {
+			b.t.Errorf("the statement works in the database shop, but: %s", out)
+		}
+		b.mustDo(primary, "SET GLOBAL init_connect = 'SET NAMES no_such_set'")
+		b.tells(primary, "may refuse new clients")
+		staysUp()
+		b.mustDo(primary, "SET GLOBAL init_connect = ''", "REVOKE SUPER ON *.* FROM app")
+	}
+	b.needsNobody()
+	untouched("while clients could log in")
 }
