@@ -9,6 +9,7 @@ import (
 	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/failpoint"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/internal/mysqlblocks"
 	"github.com/solevip/solevip/internal/private"
 )
 
@@ -206,6 +207,7 @@ func (ro *role) Promote(ctx context.Context, wait bool) error {
 		}
 		failpoint.Reach("mariadb.promote.semi-sync-set")
 		if f.set["read_only"] != "OFF" {
+			ro.host.LiftBlocks(ctx, mysqlblocks.MariaDB())
 			if err := c.Exec(ctx, "SET GLOBAL read_only = OFF"); err != nil {
 				return err
 			}

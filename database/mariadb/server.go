@@ -6,6 +6,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/internal/mysqlblocks"
 	"github.com/solevip/solevip/database/locate"
 )
 
@@ -42,7 +43,7 @@ func New(o Options) (*Server, error) {
 		LoginSettings: "SELECT @@global.init_connect AS statement",
 		InitUnsaved:   "SELECT 1 FROM information_schema.system_variables WHERE variable_name = 'INIT_CONNECT' AND global_value_origin = 'SQL'",
 
-		OffersTLS: "SELECT 1 FROM DUAL WHERE @@have_ssl = 'YES'", UnblockHosts: "FLUSH LOCAL HOSTS",
+		OffersTLS: "SELECT 1 FROM DUAL WHERE @@have_ssl = 'YES'", UnblockHosts: mysqlblocks.FlushMariaDBHosts,
 		VerifiesOnlyByAddress: true,
 	}, &o)
 	if err != nil {

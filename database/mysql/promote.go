@@ -12,6 +12,7 @@ import (
 	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/failpoint"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/internal/mysqlblocks"
 	"github.com/solevip/solevip/internal/private"
 )
 
@@ -68,6 +69,9 @@ func (r *role) Promote(ctx context.Context, wait bool) error {
 			return err
 		}
 		failpoint.Reach("mysql.promote.semi-sync-set")
+		if f.on("read_only") {
+			r.host.LiftBlocks(ctx, mysqlblocks.MySQL())
+		}
 		return c.Exec(ctx, "SET GLOBAL read_only = OFF")
 	})
 }

@@ -3,6 +3,7 @@ package mysql
 import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/internal/mysqlblocks"
 	"github.com/solevip/solevip/database/internal/relaysync"
 	"github.com/solevip/solevip/database/locate"
 )
@@ -40,7 +41,7 @@ func New(o Options) (*Server, error) {
 			AND NOT EXISTS (SELECT 1 FROM performance_schema.persisted_variables WHERE variable_name = 'init_connect')`,
 		OffersTLS: `SELECT 1 FROM performance_schema.tls_channel_status
 			WHERE channel = 'mysql_main' AND property = 'Enabled' AND value = 'Yes'`,
-		UnblockHosts: "TRUNCATE TABLE performance_schema.host_cache",
+		UnblockHosts: mysqlblocks.FlushMySQLHosts,
 	}, &o)
 	if err != nil {
 		return nil, err

@@ -90,7 +90,8 @@ type Host struct {
 
 	asksSource   atomic.Bool // for its certificate, which the replica has refused
 	reconnection reconnection
-	unfinished   atomic.Int64 // probes whose login the other server may have counted as a failure
+	unfinished   atomic.Int64                       // probes whose login the other server may have counted as a failure
+	stopLifting  atomic.Pointer[context.CancelFunc] // ends the last [Host.LiftBlocks]
 
 	mu             sync.Mutex
 	process        local.Process            // the server, as it answered last

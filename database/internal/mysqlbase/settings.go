@@ -28,6 +28,7 @@ var uncompared = regexp.MustCompile(`^(` +
 	`(super_|tx_|transaction_)?read_only|offline_mode|event_scheduler|(enforce_gtid|gtid|rpl_semi_sync|replicate|wsrep)_\w+|` +
 	`\w*(slave|replica)_(start|updates|net_timeout|exec_mode|skip_\w+)|sync_(binlog|relay_log)|innodb_flush_log_at_trx_commit|binlog_error_action|` +
 	// Commands, and values that follow from others.
+	`host_cache_size|` + // follows from max_connections, and a promotion assigns it
 	`innodb_(\w+_(now|abort)|monitor_\w+)|(character_set|collation)_(client|connection|database|results|system))$`)
 
 // uncomparedNames caches the matches by name, because a server has hundreds of variables.

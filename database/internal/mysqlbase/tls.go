@@ -25,12 +25,8 @@ const (
 
 // unblockHosts must not give a replica an errant transaction.
 func (h *Host) unblockHosts(ctx context.Context) error {
-	c, err := h.Session(ctx)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	return c.Discreetly(ctx, func() error { return c.Exec(ctx, h.kind.UnblockHosts) })
+	_, err := Once(ctx, h.Session, h.kind.UnblockHosts)
+	return err
 }
 
 // reachVerified logs in at a member's server once that has shown its pinned certificate.
