@@ -49,7 +49,7 @@ func (h *Host) tryLifting(ctx context.Context, blocks []mysqlblocks.Block) []mys
 			err = b.Lift(brief, c)
 		}
 		if err != nil && !Is(err, ErrLockWait) && ctx.Err() == nil {
-			h.o.Log.Warn("could not reset the server's login counters; clients that it blocked as a replica stay blocked",
+			h.o.Log.Warn("could not reset the server's login counters; blocked clients stay blocked",
 				"counters", b.Name, "err", err)
 		}
 		return !Is(err, ErrLockWait)

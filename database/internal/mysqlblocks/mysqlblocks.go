@@ -7,7 +7,6 @@ package mysqlblocks
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 )
@@ -91,7 +90,7 @@ func resetFailedLogins(ctx context.Context, c Conn) error {
 	}
 	return c.Discreetly(ctx, func() error {
 		for limit, names := range byLimit {
-			statement := fmt.Sprintf("ALTER USER IF EXISTS %s FAILED_LOGIN_ATTEMPTS %s", strings.Join(names, ", "), limit)
+			statement := "ALTER USER IF EXISTS " + strings.Join(names, ", ") + " FAILED_LOGIN_ATTEMPTS " + limit
 			if err := c.Exec(ctx, statement); err != nil {
 				return err
 			}
