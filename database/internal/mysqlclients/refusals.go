@@ -49,39 +49,39 @@ func (s *server) findRefusals(clients []dbstate.Client) []dbstate.Finding {
 	var known, unknown []dbstate.Finding
 	seen := map[string]bool{"": true}
 	for _, c := range clients {
-		r := cmp.Or(s.judgeClient(c), s.judgeLookUp(c))
-		if seen[r.needs] {
-			continue
+		found, who := &unknown, c.Addr.String()
+		if c.User != "" {
+			found, who = &known, c.User+" from "+who
 		}
-		seen[r.needs] = true
-		if c.User == "" {
-			text := fmt.Sprintf("the client %s would be refused, because %s", c.Addr, r.why)
-			unknown = append(unknown, rehearsal.Lacks(problem.ClientRefused, r.needs, text, r.remedy))
-		} else {
-			text := fmt.Sprintf("the client %s from %s would be refused, because %s", c.User, c.Addr, r.why)
-			known = append(known, rehearsal.Lacks(problem.ClientRefused, r.needs, text, r.remedy))
+		for _, r := range append(s.judgeClient(c), s.judgeLookUp(c)) {
+			if !seen[r.needs] {
+				seen[r.needs] = true
+				text := "the client " + who + " would be refused, because " + r.why
+				*found = append(*found, rehearsal.Lacks(problem.ClientRefused, r.needs, text, r.remedy))
+			}
 		}
 	}
 	return append(known, unknown...)
 }
 
-// judgeClient refuses a client without a user if it would lose any account, or could use none.
-func (s *server) judgeClient(c dbstate.Client) refusal {
-	logins := s.listLogins(c)
+// judgeClient returns a result of each kind, so that one that cancels out hides no other. A client without
+// a user is refused if it would lose any account, or could use none.
+func (s *server) judgeClient(c dbstate.Client) (refusals []refusal) {
+	logins, hasWayIn := s.listLogins(c), false
 	if len(logins) == 0 {
-		return refuseHost(c)
+		return []refusal{refuseHost(c)}
 	}
-	var refusals []refusal
 	for _, l := range logins {
 		if r := s.judgeChoice(l); r != (refusal{}) {
-			return r
+			return []refusal{r}
 		}
-		refusals = append(refusals, cmp.Or(s.judgeAccount(l), s.judgeTLS(l), s.judgeDatabase(l)))
+		results := [3]refusal{s.judgeAccount(l), s.judgeTLS(l), s.judgeDatabase(l)}
+		refusals, hasWayIn = append(refusals, results[:]...), hasWayIn || results == [3]refusal{}
 	}
-	if slices.Contains(refusals, refusal{}) {
-		return refusal{}
+	if hasWayIn {
+		return nil
 	}
-	return refusals[0]
+	return refusals
 }
 
 const rebuildRemedy = "the accounts or databases differ from the primary's; run solevip db rebuild on that node"
@@ -135,7 +135,7 @@ func (s *server) judgeTLS(l login) refusal {
 	if a == nil {
 		return refusal{}
 	}
-	isPlain := !l.TLS && l.User != "" // only a session shows that
+	isPlain := !l.TLS && l.User != "" // only a session shows TLS, and MariaDB needs performance_schema for that
 	switch {
 	case !s.offersTLS && (l.TLS || a.sslType != "" || s.requiresTLS):
 		return refusal{"TLS", "the login needs TLS, which the server doesn't offer",

@@ -36,6 +36,8 @@ func TestFindRefusals(t *testing.T) {
 			server{accounts: []account{locked, {user: "other", host: "10.%"}}}, []dbstate.Client{brief}, nil},
 		"a client without a session may use TLS": {
 			server{accounts: []account{app}, offersTLS: true, requiresTLS: true}, []dbstate.Client{brief}, nil},
+		"a cause that the primary may share hides no other": {
+			server{accounts: []account{locked}}, []dbstate.Client{secure}, []string{"unlocked 'app'@'%'", "TLS"}},
 		"port checks come last": {
 			server{}, []dbstate.Client{brief, plain}, []string{"account for app@10.0.0.5", "account for @10.0.0.5"}},
 		"a client's certificate needs a CA": {
