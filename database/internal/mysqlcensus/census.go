@@ -5,6 +5,7 @@ package mysqlcensus
 import (
 	"context"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -36,7 +37,11 @@ func Take(ctx context.Context, c Conn, isMariaDB, withCounters bool) (out dbstat
 			return out, err
 		}
 	}
-	if out.Sessions = parseSessions(rows); !withCounters {
+	out.Sessions = parseSessions(rows)
+	if isMariaDB && slices.ContainsFunc(out.Sessions, func(s dbstate.ClientSession) bool { return !s.Exempt }) {
+		out.Sessions = parseSessions(addConnectionTypes(ctx, c, rows))
+	}
+	if !withCounters {
 		return out, nil
 	}
 	// This counter is global in any scope, and GLOBAL would add up those of all sessions.
@@ -49,6 +54,20 @@ func Take(ctx context.Context, c Conn, isMariaDB, withCounters bool) (out dbstat
 	rows, err = c.Rows(ctx, accountsQuery)
 	out.Logins = parseAccounts(rows)
 	return out, err
+}
+
+// addConnectionTypes completes MariaDB's process list, if its performance schema is on.
+func addConnectionTypes(ctx context.Context, c Conn, list []map[string]string) []map[string]string {
+	threads, _ := c.Rows(ctx, `SELECT processlist_id AS id, connection_type FROM performance_schema.threads
+		WHERE connection_type = 'SSL/TLS'`)
+	types := map[string]string{}
+	for _, t := range threads {
+		types[t["id"]] = t["connection_type"]
+	}
+	for _, r := range list {
+		r["connection_type"] = types[r["id"]]
+	}
+	return list
 }
 
 // parseSessions picks the TCP sessions from a process list. The command stays "Connect" while the
