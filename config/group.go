@@ -138,6 +138,7 @@ func validateGroups(rep *report.Report, c *Config) {
 		validateHooks(rep, c, g, p+".hooks")
 		validateUnfenced(rep, g, p)
 		validateChecks(rep, c, g, p+".checks")
+		validateWeights(rep, g, p+".checks")
 		if g.Protection == ProtectFence && !rep.HasError(p+".protection") {
 			validateFenced(rep, c, g, p)
 		}

@@ -154,7 +154,7 @@ var managerName = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9 ._-]{0,31}$`)
 
 // validateFollows validates a script that checks for the primary of another program.
 func validateFollows(rep *report.Report, c *Check, p string) {
-	s, plain := c.Script, !c.Reverse && !c.HolderOnly && c.Weight == 0
+	s, plain := c.Script, !c.Reverse && !c.HolderOnly
 	switch {
 	case c.Follows == "" && plain && s != nil && strings.HasSuffix(s.Path, "/sentinel.sh") && len(s.Args) >= 2:
 		rep.Warn(p, "without follows, a healthy Redis replica is reported as a fault", "install this release's sentinel.sh, and add follows: Sentinel to the check")
@@ -164,7 +164,7 @@ func validateFollows(rep *report.Report, c *Check, p string) {
 	case !managerName.MatchString(c.Follows) || schema.IsBoolean(c.Follows):
 		rep.Error(p+".follows", "is not the name of a program", "name the program that chooses the primary in up to 32 characters, such as follows: Sentinel")
 	case !plain:
-		rep.Error(p+".follows", "can't be combined with reverse, holder_only or weight", "remove those: the check must run on every member, and pass only on the primary")
+		rep.Error(p+".follows", "can't be combined with reverse or holder_only", "remove those: the check must run on every member, and pass only on the primary")
 	}
 }
 
