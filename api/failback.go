@@ -5,6 +5,8 @@ type Failback struct {
 	// Preferred is the member that outranks the holder, or else the configuration's first choice.
 	Preferred string        `json:"preferred"`
 	State     FailbackState `json:"state"`
+	// Failover says that the move leaves a holder whose check with a weight fails.
+	Failover bool `json:"failover,omitempty"`
 	// Why is what a waiting failback waits for. DelayMS is the delay that follows, with any back-off.
 	Why     string `json:"why,omitempty"`
 	DelayMS int64  `json:"delay_ms,omitempty"`

@@ -244,6 +244,9 @@ type Check struct {
 	// Replica says that the check is for the primary, and is bad only because the server is a
 	// healthy replica.
 	Replica bool `json:"replica,omitempty"`
+	// Failing says that the check needs attention: it is bad or lowers the priority, and no healthy
+	// replica or maintenance explains that.
+	Failing bool `json:"failing,omitempty"`
 }
 
 // StateText is the check's state for people.

@@ -15,7 +15,7 @@ type State string
 // The three verdicts, and what a node says that lacks the facts for one.
 const (
 	StateReady      State = "ready"       // it is up, and another member can take over
-	StateNoFailover State = "no-failover" // it is up, and no other member can take over
+	StateNoFailover State = "no-failover" // it is up, but no other member can take over, or its check fails
 	StateDown       State = "down"
 	// StateUnknown is said without a quorum or promises, without a fresh report on the holder's
 	// database, and of a vrrp group where adverts don't tell enough.
@@ -53,6 +53,11 @@ type Verdict struct {
 	Passing bool `json:"passing,omitempty"`
 }
 
+// HolderFailsCheck reports whether the cause is a health check that fails where the group is up.
+func (v Verdict) HolderFailsCheck() bool {
+	return v.Cause.Code == problem.CheckFailing && v.Cause.Node == v.UpOn
+}
+
 // Text is the verdict on one group, or on several that share it: subject is their names, and verb
 // "is" or "are".
 func (v Verdict) Text(subject, verb string) string {
@@ -62,6 +67,8 @@ func (v Verdict) Text(subject, verb string) string {
 		return begin + " up on " + v.UpOn + "; " + v.Successor + " can take over if " + v.Manager + " promotes it"
 	case v.State == StateReady:
 		return begin + " up on " + v.UpOn + "; " + v.Successor + " can take over"
+	case v.HolderFailsCheck():
+		return begin + " up on " + v.UpOn + ", but " + v.Cause.What
 	case v.State == StateNoFailover:
 		return begin + " up on " + v.UpOn + "; no failover is possible: " + v.Cause.What
 	case v.State == StateDown:

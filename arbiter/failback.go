@@ -18,6 +18,12 @@ const withFailback = 6
 // KnowsFailback reports whether members report their ranks, and may request a failback.
 func (r Record) KnowsFailback() bool { return r.AtLeast(withFailback) }
 
+// withFailovers is the version that brought [Failback.Failover] and [Failback.Bounces].
+const withFailovers = 7
+
+// KnowsFailovers reports whether a request may say that it leaves a holder whose checks fail.
+func (r Record) KnowsFailovers() bool { return r.AtLeast(withFailovers) }
+
 // Failback is a group's state for automatic moves. It stays zero in a group without preempt.
 type Failback struct {
 	// Serial counts the failback requests and the [SetPin] commands, so that a late one is stale.
@@ -26,6 +32,8 @@ type Failback struct {
 	Resumed uint64 `json:"resumed,omitempty"`
 	// Automatic says that the newest request for a move was a failback.
 	Automatic bool `json:"automatic,omitempty"`
+	// Failover says that it left a holder whose checks failed.
+	Failover bool `json:"failover,omitempty"`
 	// Pin lasts until another node takes the group. NextPin replaces it if [Group.Next] does.
 	Pin     Pin `json:"pin,omitzero"`
 	NextPin Pin `json:"next_pin,omitzero"`
@@ -33,14 +41,18 @@ type Failback struct {
 	// of the last, by its proposer's wall clock in Unix milliseconds.
 	Returns int   `json:"returns,omitempty"`
 	At      int64 `json:"at,omitempty"`
+	// Bounces counts those of the Returns that were failovers.
+	Bounces int `json:"bounces,omitempty"`
 	// Suspended is the failed stop after which no failback is agreed, until an operator resumes it.
 	Suspended Unclean `json:"suspended,omitzero"`
 }
 
 // Pin says that an operator has chosen a holder.
 type Pin struct {
-	Node    string `json:"node,omitempty"`
-	Failing int    `json:"failing,omitempty"` // its [Rank.Failing] at that time
+	Node string `json:"node,omitempty"`
+	// Failing counts the checks with a weight that failed at a forced switchover, and have not passed
+	// since. The holder lowers it.
+	Failing int `json:"failing,omitempty"`
 }
 
 // FailbackRequest makes a [Move] a failback. Its fields replace those of the group's [Failback].
@@ -48,6 +60,9 @@ type FailbackRequest struct {
 	Serial  uint64 `json:"serial"` // one more than the proposer saw
 	Returns int    `json:"returns,omitempty"`
 	At      int64  `json:"at,omitempty"`
+	Bounces int    `json:"bounces,omitempty"`
+	// Failover says that the group leaves a holder whose checks fail. No maintenance prevents that.
+	Failover bool `json:"failover,omitempty"`
 }
 
 // requested returns the state after a request for a move, or refuses a failback.
@@ -65,14 +80,14 @@ func (f Failback) requested(r Record, c Move) (Failback, error) {
 		return f, refuse(Stale, "the failback of %s has changed meanwhile", c.Group)
 	case r.Groups[c.Group].Next != "":
 		return f, refuse(Busy, "a switchover of %s is in progress", c.Group)
-	case r.Maintenance.On:
+	case r.Maintenance.On && !request.Failover:
 		return f, refuse(Busy, "failback waits for the end of the maintenance")
 	case f.Suspended.Node != "":
 		return f, refuse(Unacceptable, "the failback of %s is suspended", c.Group)
 	default:
-		f.Serial, f.Returns, f.At = request.Serial, request.Returns, request.At
+		f.Serial, f.Returns, f.At, f.Bounces = request.Serial, request.Returns, request.At, request.Bounces
 	}
-	f.Automatic, f.NextPin = automatic, c.Pin
+	f.Automatic, f.Failover, f.NextPin = automatic, request.Failover, c.Pin
 	return f, nil
 }
 
@@ -122,7 +137,7 @@ func (c SetPin) apply(r Record) (Record, error) {
 	f := &g.Failback
 	f.Serial, f.Pin = f.Serial+1, c.Pin
 	if c.Resume {
-		*f = Failback{Serial: f.Serial, Resumed: f.Serial, Automatic: f.Automatic, Pin: f.Pin}
+		*f = Failback{Serial: f.Serial, Resumed: f.Serial, Automatic: f.Automatic, Failover: f.Failover, Pin: f.Pin}
 	}
 	return r.withGroup(c.Group, g), nil
 }
@@ -137,16 +152,23 @@ type Rank struct {
 	Why string
 }
 
-// Ranks is the text of [Node.Ranks]. A reason is left out where the text would get too long.
-func Ranks(byGroup map[string]Rank) string {
+// Ranks is the text of [Node.Ranks], from the ranks and the failed checks by group. A reason is left
+// out where the text would get too long.
+func Ranks(byGroup map[string]Rank, failed map[string][]FailedCheck) string {
 	var out strings.Builder
-	for _, group := range slices.Sorted(maps.Keys(byGroup)) {
-		rank := byGroup[group]
-		why := Brief(rank.Why)
-		if why != "" && out.Len()+len(why) > maxIneligible {
-			why = "see solevip status there"
+	fit := func(why string) string {
+		if why = Brief(why); why != "" && out.Len()+len(why) > maxIneligible {
+			return "see solevip status there"
 		}
-		fmt.Fprintf(&out, "%s\t%d %d %d\t%s\n", group, rank.Priority, rank.Failing, rank.Due, why)
+		return why
+	}
+	groups := slices.AppendSeq(slices.Collect(maps.Keys(byGroup)), maps.Keys(failed))
+	slices.Sort(groups)
+	for _, group := range slices.Compact(groups) {
+		if rank, reported := byGroup[group]; reported {
+			fmt.Fprintf(&out, "%s\t%d %d %d\t%s\n", group, rank.Priority, rank.Failing, rank.Due, fit(rank.Why))
+		}
+		writeFailedChecks(&out, group, failed[group], fit)
 	}
 	return out.String()
 }
@@ -154,20 +176,27 @@ func Ranks(byGroup map[string]Rank) string {
 // Rank is the node's report for a group, as of its last beat. A member reports only if the group
 // has weights and all its checks have results, or if it outranks the holder.
 func (n Node) Rank(group string) (rank Rank, reported bool) {
-	// The lines are in order, and are searched for each of thousands of groups.
-	for list := n.Ranks; list != ""; {
+	if value := searchLines(n.Ranks, group); value != "" {
+		return parseRank(value)
+	}
+	return Rank{}, false
+}
+
+// searchLines is [lookUp] for lines that are in order, and are searched for each of thousands of groups.
+func searchLines(list, key string) string {
+	for list != "" {
 		begin := strings.LastIndexByte(list[:len(list)/2], '\n') + 1
 		line, after, _ := strings.Cut(list[begin:], "\n")
 		switch name, value, _ := strings.Cut(line, "\t"); {
-		case name == group:
-			return parseRank(value)
-		case name < group:
+		case name == key:
+			return value
+		case name < key:
 			list = after
 		default:
 			list = list[:begin]
 		}
 	}
-	return Rank{}, false
+	return ""
 }
 
 func parseRank(text string) (Rank, bool) {

@@ -1,6 +1,7 @@
 package arbiter
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -63,7 +64,14 @@ func FuzzRanks(f *testing.F) {
 	f.Fuzz(func(t *testing.T, priority uint8, failing int, due int64, why string) {
 		Node{Ranks: "web\t" + why}.Rank("web") // any text must be harmless
 		want := Rank{Priority: priority, Failing: failing, Due: due, Why: Brief(why)}
-		n := Node{Ranks: Ranks(map[string]Rank{"a": {Priority: 1}, "we": {Priority: 9}, "web-2": {Priority: 3}, "web": {priority, failing, due, why}})}
+		ranks := map[string]Rank{
+			"a": {Priority: 1}, "we": {Priority: 9}, "web-2": {Priority: 3}, "web": {priority, failing, due, why},
+		}
+		failed := []FailedCheck{{Name: Brief(why), Why: Brief(why), Weighted: true}, {Name: "b", Replica: true}}
+		n := Node{Ranks: Ranks(ranks, map[string][]FailedCheck{"b": failed[1:], "web": failed, "web-2": failed[1:]})}
+		if got := n.FailedChecks("web"); !slices.Equal(got, failed) || n.FailedChecks("we") != nil {
+			t.Errorf("%+v, want %+v", got, failed)
+		}
 		if got, reported := n.Rank("web"); !reported || got != want || !utf8.ValidString(n.Ranks) {
 			t.Errorf("%q is read as %+v, want %+v", n.Ranks, got, want)
 		}

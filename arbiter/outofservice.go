@@ -79,7 +79,8 @@ type Drain struct {
 	Operator string `json:"operator,omitempty"`
 	Reason   string `json:"reason,omitempty"`
 	Failure  string `json:"failure,omitempty"` // why it is failed or unhealthy
-	// Failing is how many of the node's checks with a weight failed before it took the lock.
+	// Failing is how many of the node's checks with a weight failed before it took the lock. Only
+	// release 0.5.0 sets it.
 	Failing int `json:"failing,omitempty"`
 	// At is when the state began, by the proposer's wall clock in Unix milliseconds: for alerts only.
 	At int64 `json:"at,omitempty"`

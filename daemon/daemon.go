@@ -101,7 +101,10 @@ func New(o Options) (*Daemon, error) {
 		failures: failures, publisher: publisher, notifier: notifier, watchers: watching, proposer: pr,
 		stepper: s, reload: rl, file: o.File, services: history.NewServices(serviceLists(o.Groups)), otherFiles: confdiff.NewChecker(o.Shared),
 	}
-	pe := &preemptor{o: &o, log: log, mailbox: box, session: session, groups: groups, stepper: s, reload: rl, reporter: rp}
+	pe := &preemptor{
+		o: &o, log: log, mailbox: box, session: session, groups: groups, stepper: s, reload: rl, reporter: rp,
+		proposer: pr,
+	}
 	l := &eventLoop{
 		o: &o, log: log, nodes: nodes, former: former, mailbox: box, workers: queues, ledger: tracker,
 		fencer: fences, session: session, cycler: cycler, groups: groups, publisher: publisher,

@@ -17,13 +17,16 @@ import (
 
 // failbackState is what the loop remembers of a group with preempt or weights.
 type failbackState struct {
-	timer failback.Timer
-	plan  failback.Plan
-	rank  arbiter.Rank // what the beats report; without a priority until all checks with a weight have results
+	timer    failback.Timer
+	accepted failback.Accepted
+	plan     failback.Plan
+	rank     arbiter.Rank // what the beats report; without a priority until all checks with a weight have results
 	// settledAt is when no check with a weight still has its initial state without cause. A reload
 	// must not move the group by that state.
 	settledAt time.Duration
+	wasUnfit  bool // when the checks were last weighed
 	moving    bool // this node's request is under way
+	pinning   bool // so is its change of the pin
 }
 
 // preemptor requests the switchovers by which this node takes groups from holders of lower priority.
@@ -36,6 +39,7 @@ type preemptor struct {
 	stepper  *stepper
 	reload   *reload
 	reporter *reporter
+	proposer *proposer
 	moves    *operator.Moves
 
 	// This is its own state.
@@ -60,6 +64,7 @@ func (p *preemptor) tend(now time.Duration) {
 		if !g.protected() || !g.o.Preempt || s.moving {
 			continue
 		}
+		p.lowerPin(g, cl.Record.Groups[g.o.Name])
 		f := failback.FactsOf(cl, g.o.Name, g.static, time.Now())
 		if _, renews := f.Ranks[cl.Self]; renews {
 			f.Ranks[cl.Self] = s.rank // it is fresher than the ledger's
@@ -80,6 +85,19 @@ func (p *preemptor) tend(now time.Duration) {
 		if plan.Move && p.underWay < mostFailbacks {
 			p.begin(g, f, move)
 		}
+	}
+}
+
+// lowerPin records that a check has passed, which failed when a forced switchover chose this node. Its
+// next failure is a reason to move again.
+func (p *preemptor) lowerPin(g *group, in arbiter.Group) {
+	s := &g.failback
+	if s.rank.Priority == 0 { // some check has no result yet
+		return
+	}
+	if c, due := s.accepted.Step(p.o.Node, g.o.Name, in, g.fit.failed); due && !s.pinning {
+		s.pinning = true
+		p.proposer.propose(c, func(time.Duration, claim.Proposed) { s.pinning = false }) // the next turn retries
 	}
 }
 
@@ -115,7 +133,11 @@ func (p *preemptor) adopt(now time.Duration, g *group, plan failback.Plan) {
 // begin runs a switchover as a task.
 func (p *preemptor) begin(g *group, f failback.Facts, move operator.Failback) {
 	s := &g.failback
-	p.log.Info("failback: requesting a switchover to this node", "group", g.o.Name, "holder", f.Holder,
+	kind := "failback"
+	if f.IsFailover(p.o.Node) {
+		kind = "failover"
+	}
+	p.log.Info(kind+": requesting a switchover to this node", "group", g.o.Name, "holder", f.Holder,
 		"priority", s.rank.Priority, "holder_priority", f.Ranks[f.Holder].Priority)
 	s.moving = true
 	p.underWay++
@@ -129,7 +151,7 @@ func (p *preemptor) begin(g *group, f failback.Facts, move operator.Failback) {
 				return
 			}
 			s.timer.Failed(now)
-			p.log.Warn("the failback failed; solevip tries again after a back-off", "group", g.o.Name, "error", err)
+			p.log.Warn("the "+kind+" failed; solevip tries again after a back-off", "group", g.o.Name, "error", err)
 		})
 	})
 }
@@ -146,6 +168,10 @@ func (s *failbackState) weigh(now time.Duration, g *group, fit bool) (news bool)
 	if !fit || s.rank.Priority < was.Priority {
 		s.timer.Reset()
 	}
+	if !fit || s.wasUnfit || s.rank.Failing != was.Failing || was.Priority == 0 {
+		s.timer.HealthChanged(now)
+	}
+	s.wasUnfit = !fit
 	return s.rank != was
 }
 
@@ -175,10 +201,11 @@ func noteFailback(g *group, release *arbiter.Release) {
 	}
 }
 
-// failedByWeight names the failed check that has made this holder lose a group to a member that
-// would otherwise have left it here. It is "" after any other move.
+// failedByWeight names the failed check that has made this holder lose a group. It is "" after any
+// other move.
 func failedByWeight(g *group, to string) string {
-	if to == "" || !g.machine.View().Group.Failback.Automatic || g.o.Priority[to] > g.o.Priority[g.config.Self.Node] {
+	is := g.machine.View().Group.Failback
+	if to == "" || !is.Automatic || !is.Failover && g.o.Priority[to] > g.o.Priority[g.config.Self.Node] {
 		return ""
 	}
 	for _, s := range g.fit.checks {

@@ -185,11 +185,14 @@ func (t *groupTable) updateSession(cl *snapshot.Cluster, s *claim.Session) (news
 		}
 	}
 	ineligible, served, probes := map[string]string{}, map[string]arbiter.Served{}, map[string]arbiter.Probe{}
-	ranks := map[string]arbiter.Rank{}
+	ranks, failed := map[string]arbiter.Rank{}, map[string][]arbiter.FailedCheck{}
 	var replicas, notes strings.Builder
 	for _, g := range t.all {
 		if g.failback.reported(g.o.Weighted) {
 			ranks[g.o.Name] = g.failback.rank
+		}
+		if g.o.Member && len(g.fit.failed) > 0 {
+			failed[g.o.Name] = g.fit.failed
 		}
 		if g.o.Member && !g.ineligible.IsZero() {
 			ineligible[g.o.Name] = g.ineligible.What
@@ -220,7 +223,7 @@ func (t *groupTable) updateSession(cl *snapshot.Cluster, s *claim.Session) (news
 		s.ReportEvery(proof.Every)
 	}
 	news = s.TellServers(servers) || news
-	news = s.TellRanks(arbiter.Ranks(ranks)) || news
+	news = s.TellRanks(arbiter.Ranks(ranks, failed)) || news
 	news = s.TellProbes(arbiter.Probes(probes)+notes.String()) || news
 	return s.SetIneligible(arbiter.Ineligible(ineligible)+replicas.String()) || news
 }

@@ -285,7 +285,9 @@ func (l *eventLoop) checkOncePerSecond(now time.Duration) {
 	l.power.step(now)
 	l.loader.dropLeftovers(now)
 	cl := l.stepper.cluster(now)
-	l.dangers.Update(cl, l.groups.summaries(cl), l.log, l.notifier)
+	if l.dangers.Update(cl, l.groups.summaries(cl), l.log, l.notifier) {
+		l.publisher.Hurry() // the other nodes show this node's warnings
+	}
 	draining := cl.Record.Nodes[cl.Self].Drain.State != ""
 	if draining && l.session.Registered() && !l.reload.ending() {
 		l.mailbox.Go(l.drains.Check)

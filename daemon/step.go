@@ -238,6 +238,9 @@ func (s *stepper) assess(now time.Duration, g *group) {
 	}
 	ineligible := fitness.Assess(cl, facts)
 	weighed := g.protected() && g.failback.weigh(now, g, ineligible.IsZero())
+	if failed := fitness.FailedChecks(g.countedChecks()); !slices.Equal(failed, g.fit.failed) {
+		g.fit.failed, s.groups.changed = failed, true
+	}
 	s.groups.changed = s.groups.changed || weighed || ineligible.What != g.ineligible.What
 	switch {
 	case s.stopping:

@@ -29,8 +29,8 @@ groups:
         for: 2m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.group }} is up, but no failover is possible"
-          description: "The group would not survive the failure of its holder. solevip status {{ $labels.group }} on any node shows the cause and the next step."
+          summary: "{{ $labels.group }} is up, but no failover is possible, or its holder's check fails"
+          description: "The group would not survive the failure of its holder, or may serve nobody already. solevip status {{ $labels.group }} on any node shows the cause and the next step."
           runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#no-failover-is-possible
       # A nightly backup locks a virtual machine against fencing. That is routine, unless it lasts.
       - alert: SolevipNoFailover
@@ -158,6 +158,18 @@ groups:
           summary: "{{ $labels.node }} waits to be unfenced"
           description: "The node came back after being fenced, and can't hold a group until you run: solevip fence unfence {{ $labels.node }}."
           runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#a-node-is-silent-or-was-fenced
+      # If it costs the group its failover, or fails on the holder, it pages as SolevipNoFailover.
+      - alert: SolevipCheckFailing
+        expr: >-
+          solevip_check_failing == 1
+          unless on (instance) (solevip_node_info and on (cluster, node) solevip_node_standby == 1)
+          unless on (instance) (solevip_node_info and on (cluster, node) solevip_drain_lock_held > solevip_drain_stuck)
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the health check {{ $labels.check }} of {{ $labels.group }} fails on {{ $labels.instance }}"
+          description: "The member can't be trusted with the group. solevip status on any node shows the check's last error."
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#a-health-check-fails
       - alert: SolevipHookFailed
         expr: increase(solevip_hooks_total{outcome="failed"}[10m]) > 0
         labels: {severity: ticket}

@@ -13,14 +13,17 @@ const mostFailbacks = 10
 
 // failbacks has a line for each such group. Groups with the same outlook share one.
 func failbacks(s api.Status, now time.Time) (out []string) {
-	type outlook struct{ preferred, text string }
+	type outlook struct {
+		preferred, text string
+		failover        bool
+	}
 	var order []outlook
 	groups := map[outlook][]api.Group{}
 	for _, g := range s.Groups {
 		if g.Failback == nil {
 			continue
 		}
-		o := outlook{g.Failback.Preferred, failbackText(*g.Failback, g.Holder, now)}
+		o := outlook{g.Failback.Preferred, failbackText(*g.Failback, g.Holder, now), g.Failback.Failover}
 		if groups[o] = append(groups[o], g); len(groups[o]) == 1 {
 			order = append(order, o)
 		}
@@ -30,11 +33,14 @@ func failbacks(s api.Status, now time.Time) (out []string) {
 		for _, g := range groups[o] {
 			names = append(names, g.Name)
 		}
-		subject, name := " is not on its", names[0]
+		subject, name := " is not on its preferred member ", names[0]
 		if len(names) > 1 {
-			subject, name = " are not on their", "GROUP"
+			subject, name = " are not on their preferred member ", "GROUP"
 		}
-		line := listed(names) + subject + " preferred member " + o.preferred + ": " + o.text
+		if o.failover {
+			subject = plural(len(names), " belongs", " belong") + " on the healthier member "
+		}
+		line := listed(names) + subject + o.preferred + ": " + o.text
 		if groups[o][0].Failback.State == api.FailbackPinned {
 			line += "; to end the pin: " + problem.Solevip("switchover", name, "--resume-failback")
 		}
@@ -48,30 +54,34 @@ func failbacks(s api.Status, now time.Time) (out []string) {
 
 // failbackText says when a failback happens, or why it doesn't.
 func failbackText(f api.Failback, holder string, now time.Time) string {
+	move := "failback"
+	if f.Failover {
+		move = "failover"
+	}
 	switch f.State {
 	case api.FailbackOff:
 		return "preempt is off, so there is no automatic failback"
 	case api.FailbackSuspended:
-		return "failback is suspended after a failed stop"
+		return move + " is suspended after a failed stop"
 	case api.FailbackPinned:
 		return "pinned to " + holder + " by a switchover"
 	case api.FailbackInMaintenance:
-		return "failback waits for the end of the maintenance"
+		return move + " waits for the end of the maintenance"
 	case api.FailbackDraining:
 		return "failback waits until no node is being drained"
 	case api.FailbackScheduled:
 		at, _ := time.Parse(time.RFC3339Nano, f.At) // an unreadable time is in the past
 		left := at.Sub(now).Round(time.Second)
 		if left <= 0 {
-			return "failback is due now"
+			return move + " is due now"
 		}
 		if f.BackOff {
-			return fmt.Sprintf("failback in %v, after a back-off for repeated moves", left)
+			return fmt.Sprintf("%s in %v, after a back-off for repeated moves", move, left)
 		}
-		return fmt.Sprintf("failback in %v", left)
+		return fmt.Sprintf("%s in %v", move, left)
 	}
 	if f.DelayMS > 0 {
-		return fmt.Sprintf("%s; failback follows %v after that ends", f.Why, time.Duration(f.DelayMS)*time.Millisecond)
+		return fmt.Sprintf("%s; %s follows %v after that ends", f.Why, move, time.Duration(f.DelayMS)*time.Millisecond)
 	}
-	return f.Why + "; failback follows when that ends"
+	return f.Why + "; " + move + " follows when that ends"
 }

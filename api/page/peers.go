@@ -41,8 +41,8 @@ func checkedBy(s api.Status, node string, result bool) []string {
 	return out
 }
 
-// ineligible says which groups each node can't take. That needs no action while another member can
-// take them: with some health checks, it is the normal state of a backup.
+// ineligible says which groups each node can't take. It is no list of tasks: a node that is only
+// starting is in it too.
 func ineligible(s api.Status) []string {
 	var out []string
 	for _, n := range s.Nodes {

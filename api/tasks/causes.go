@@ -82,9 +82,10 @@ func (all causes) of(p api.Problem) cause {
 }
 
 // shared reports whether a node's report about one group repeats a cause that several groups have.
+// A failing check has the same words as its verdict, and may be another node's than the cause.
 func (all causes) shared(p api.Problem) bool {
 	c := all.byGroup[subject{code: p.Code, group: p.Group}]
-	return c != nil && len(c.groups) > 1
+	return c != nil && len(c.groups) > 1 && p.Code != problem.CheckFailing
 }
 
 // severity never calls a node's own report passing: the node would not have made it then.

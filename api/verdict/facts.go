@@ -109,6 +109,12 @@ type Member struct {
 	Service     Cause           // why one of its items makes it unfit
 	Failure     problem.Failure // of its last attempt to hold the group
 	Contest     problem.Problem // its report that another machine has an address of the group
+	// FailingCheck is a health check that fails on the holder, or one with a weight that fails on this
+	// member and not on the holder.
+	FailingCheck problem.Problem
+	// Outweighed is why the checks' weights speak against a planned move, where no check is known to
+	// fail: the member has a healthy replica, say.
+	Outweighed problem.Problem
 	// FitOnceAlone says that it is unfit only while the holder lives, as a writer is for its readers' addresses.
 	FitOnceAlone bool
 	// Asynchronous says that another member is the synchronous standby.

@@ -12,26 +12,33 @@ type Forecast struct {
 	api.Candidate
 	// Refusal is why a switchover to the member is refused. Any other obstacle only warns.
 	Refusal Cause
+	// WorseChecks is why the member's health checks rule out an operator's switchover without force.
+	// It is the last of the obstacles to a handover.
+	WorseChecks problem.Problem
 }
 
 // Forecast returns the verdict on a group, and the forecast for each member, first choice first.
 func (c *Cluster) Forecast(g *Group) (api.Verdict, []Forecast) {
-	v, all := c.Of(g), make([]Forecast, len(g.Members))
+	v, all := c.ofFailover(g), make([]Forecast, len(g.Members))
 	for i, m := range g.Members {
 		f := &all[i]
 		f.Node = m.Name
 		if m.Name != g.Holder {
 			f.Obstacle = c.failover(g, m, v)
 			f.CanTakeOver = f.Obstacle.IsZero()
+			f.WorseChecks = cmp.Or(m.FailingCheck, m.Outweighed)
 		}
 		n := c.presumedAlive(g, m.Name)
 		f.Handover, f.HandoverObstacle = c.handover(g, n, m)
+		if f.Handover == api.HandoverPossible && !f.WorseChecks.IsZero() {
+			f.Handover, f.HandoverObstacle = api.HandoverDoubtful, f.WorseChecks
+		}
 		f.Refusal = n.againstHolding(g, Member{Name: m.Name, Data: m.HandoverData}).Cause
 		if f.Refusal.IsZero() && m.Unready.Code.Row().RefusesSwitchover {
 			f.Refusal.Problem = m.Unready
 		}
 	}
-	return v, all
+	return withHolderChecks(g, v), all
 }
 
 // Candidates returns the part of the forecasts that the status publishes.

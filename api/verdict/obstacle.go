@@ -87,6 +87,9 @@ func (c *Cluster) againstTakeOver(g *Group, m Member) obstacle {
 	if o := c.Nodes[m.Name].againstHolding(g, m); !o.IsZero() {
 		return o
 	}
+	if unready.IsZero() && !m.FailingCheck.IsZero() { // it would get the group, and serve nobody
+		return obstacle{stage: stageFitness, Cause: Cause{Problem: m.FailingCheck}}
+	}
 	if g.VRRP || !unready.IsZero() {
 		return unready
 	}

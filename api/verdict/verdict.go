@@ -9,7 +9,19 @@ import (
 )
 
 // Of is the verdict on a group.
-func (c *Cluster) Of(g *Group) api.Verdict {
+func (c *Cluster) Of(g *Group) api.Verdict { return withHolderChecks(g, c.ofFailover(g)) }
+
+// withHolderChecks takes the ✓ from a holder whose health check fails. That is no proof of an outage.
+func withHolderChecks(g *Group, v api.Verdict) api.Verdict {
+	i := slices.IndexFunc(g.Members, func(m Member) bool { return m.Name == v.UpOn && !m.FailingCheck.IsZero() })
+	if i < 0 || v.State == api.StateNoFailover {
+		return v
+	}
+	return because(api.StateNoFailover, v.UpOn, Cause{Problem: g.Members[i].FailingCheck})
+}
+
+// ofFailover is the verdict if the holder's health checks pass.
+func (c *Cluster) ofFailover(g *Group) api.Verdict {
 	v := c.ofAddresses(g)
 	// A doubt about the holder hides nothing that is known to be wrong.
 	switch {

@@ -78,7 +78,7 @@ func (p MySQL) probe(ctx context.Context) error {
 		}
 		on := says != "0" && !strings.EqualFold(says, "OFF")
 		if on != *p.readOnly {
-			return fmt.Errorf("read_only is %t", on)
+			return wrongRole(fmt.Errorf("read_only is %t", on), *p.readOnly)
 		}
 	}
 	return p.ask(ctx, db)

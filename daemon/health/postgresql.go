@@ -62,7 +62,7 @@ func (p PostgreSQL) probe(ctx context.Context) error {
 	case err != nil:
 		return err
 	case p.o.ReadOnly != nil && *p.o.ReadOnly != (readOnly == "on"):
-		return fmt.Errorf("transaction_read_only is %s", readOnly)
+		return wrongRole(fmt.Errorf("transaction_read_only is %s", readOnly), *p.o.ReadOnly)
 	case p.o.Query == "":
 		return nil
 	}

@@ -20,6 +20,20 @@ type replica struct{ manager string }
 
 func (r replica) Error() string { return "healthy replica; " + r.manager + " chooses the primary" }
 
+// readOnlyServer is the result of a check for a writable database server on one that answers, but is
+// read-only.
+type readOnlyServer struct{ error }
+
+func (r readOnlyServer) Unwrap() error { return r.error }
+
+// wrongRole is the result of a check whose server is read-only, or writable, against its wish.
+func wrongRole(err error, wantsReadOnly bool) error {
+	if wantsReadOnly {
+		return err
+	}
+	return readOnlyServer{err}
+}
+
 // replicaExitStatus is how a script reports a healthy replica. Shells, grep and systemctl don't use
 // it, so a command that fails is not mistaken for one.
 const replicaExitStatus = 10

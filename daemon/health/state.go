@@ -30,7 +30,15 @@ type CheckState struct {
 	// Manager is set while the check is bad only because the server is a healthy replica. It names
 	// the program that could promote the server, such as Patroni.
 	Manager string
+	// ReadOnly is set while the check is bad only because it wants a writable database server.
+	ReadOnly bool
 }
+
+// Fails reports whether the check is bad, or lowers the priority by the number that it has read.
+func (s CheckState) Fails() bool { return s.State == Bad || s.delta() < 0 }
+
+// IsReplica reports whether the check only selects the primary, and has found a healthy replica.
+func (s CheckState) IsReplica() bool { return s.Manager != "" || s.ReadOnly }
 
 // Fault reports whether the node must not hold the group because of this check. One that has found nothing out yet
 // is no fault, and no reason to begin either: see [Total.Wait].
@@ -98,10 +106,10 @@ func (t *Tracker) Answer(count int, err error) (CheckState, bool) {
 	}
 	switch {
 	case t.now.State == Good:
-		t.now.Why, t.now.Manager = "", ""
+		t.now.Why, t.now.Manager, t.now.ReadOnly = "", "", false
 	case t.now.Manager != "" && t.failures < t.o.Fall: // a replica, too, may miss an answer
 	case err != nil:
-		t.now.Why, t.now.Manager = err.Error(), r.manager
+		t.now.Why, t.now.Manager, t.now.ReadOnly = err.Error(), r.manager, errors.As(err, &readOnlyServer{})
 	}
 	t.now.Fatal = t.now.State == Bad && errors.As(err, &fatal{})
 	return t.now, t.now != was
@@ -140,7 +148,7 @@ func Weighted(all []CheckState) (failing, pending int) {
 		case s.Weight == 0:
 		case s.State == Unknown:
 			pending++
-		case s.State == Bad || s.delta() < 0:
+		case s.Fails():
 			failing++
 		}
 	}

@@ -68,7 +68,9 @@ var (
 	lastFailover  = desc("solevip_group_last_failover_timestamp_seconds", "When the group's last failover in the history ended; 0 if there is none. Not shown for protection vrrp.", "group")
 	failovers     = desc("solevip_group_recent_failovers", "Failovers of the group in the last hour, by the history. Not shown for protection vrrp.", "group")
 	restarts      = desc("solevip_group_recent_restarts", "How often in the last hour the group came back on the same node after a fault, by the history. Not shown for protection vrrp.", "group")
-	checkState    = desc("solevip_check_state", "1 for the state of a group's health check on this node.", "group", "check", "state")
+	checkFailing  = desc("solevip_check_failing",
+		"1 when a group's health check on this node needs attention. A healthy replica doesn't.", "group", "check")
+	checkState = desc("solevip_check_state", "1 for the state of a group's health check on this node.", "group", "check", "state")
 )
 
 var (
@@ -274,6 +276,7 @@ func (g gauges) group(x api.Group) {
 	g.database(x.Name, x.Database)
 	for _, c := range x.Checks {
 		g.one(checkState, states, c.State, x.Name, c.Name)
+		g.truth(checkFailing, c.Failing, x.Name, c.Name)
 	}
 }
 

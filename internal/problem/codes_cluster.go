@@ -17,6 +17,7 @@ const (
 	FailbackSuspended    Code = "failback-suspended"
 	DrainStuck           Code = "drain-stuck"
 	NodeOutOfService     Code = "node-on-standby"
+	CheckFailing         Code = "check-failing"
 	NodeIneligible       Code = "node-unfit"
 	NotPromoted          Code = "not-promoted"
 	OtherFile            Code = "other-file"

@@ -83,3 +83,13 @@ func NewFilesDiffer(code Code, node, what string) Problem {
 
 // ReloadInTurn is the remedy for a daemon that is older than its binary or its configuration file.
 const ReloadInTurn = "solevip reload, on one node after the other"
+
+// NewCheckFailing is the problem of a health check that fails on a member. Its words don't name the
+// group, so that groups with the same check share it.
+func NewCheckFailing(group, node, check, why string) Problem {
+	return Problem{
+		Code: CheckFailing, Group: group, Node: node, Device: check,
+		What:   join("the health check '"+check+"' fails on "+node, ": ", why),
+		Remedy: "repair what it checks; to see the checks of " + node, Command: Solevip("status", group), RunOn: node,
+	}
+}

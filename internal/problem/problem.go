@@ -45,6 +45,10 @@ type Problem struct {
 
 	// ReportedBy is the node that found it; "" for what every node reads from the ledger.
 	ReportedBy string `json:"reported_by,omitempty"`
+
+	// DeniesFailover says that no failover is possible while the group's primary or standby has this
+	// problem. A verdict finds the same from that node's beats, so the two must never be shown together.
+	DeniesFailover bool `json:"-"`
 }
 
 // IsZero reports whether there is no problem.

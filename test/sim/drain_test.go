@@ -64,7 +64,8 @@ var drainMistakes = []mistake{
 		{"daemon/internal/alert/notifier.go", `planned := away != ""`, `planned := !planted && away != ""`},
 	}},
 	{name: "the drain lock ends although a check with a weight fails", in: failbackPair, play: updateFailsWeightedCheck, edits: []edit{
-		{"daemon/internal/operator/drain.go", "len(failing) > own.Failing {", "len(failing) > own.Failing && !planted {"},
+		{"daemon/internal/operator/drain.go", "len(failing) > 0 {", "len(failing) > 0 && !planted {"},
+		{"api/verdict/forecast.go", "&& !f.WorseChecks.IsZero() {", "&& !f.WorseChecks.IsZero() && !planted {"},
 	}},
 	{name: "a drain's command interrupts a rejoin", in: drainedPair, play: primaryRejoinsSlowly, edits: []edit{
 		{"daemon/internal/operator/drain_handover.go", "for _, m := range moves {", "for _, m := range map[bool][]api.SwitchoverAnswer{false: moves}[planted] {"},

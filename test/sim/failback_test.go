@@ -45,7 +45,7 @@ func (w *World) weigh(n *Node, group string, good bool) {
 		return
 	}
 	w.log("%s: the weighted check of %s is good: %v", n.name, group, good)
-	n.degraded[group] = !good
+	n.degraded[group], n.wasDegraded = !good, true
 	if p := n.process; p != nil && p.weighted[group] != nil {
 		p.hand(func() { p.weighted[group].tells <- !n.degraded[group] })
 	}
@@ -157,6 +157,8 @@ func (a *Audit) requestsFailback(p *Process, c arbiter.Command) {
 	switch {
 	case m.To != p.n.name:
 		w.fail("failback", "%s requests a failback to %s", p.n.name, m.To)
+	case m.Failback.Failover && !slices.ContainsFunc(w.members(), func(n *Node) bool { return n.wasDegraded }):
+		w.fail("failback", "%s calls its request for %s a failover, and no check with a weight has failed", m.To, m.Group)
 	case !h.ineligible && healthy >= w.plan.PreemptDelay*99/100:
 	case w.excused(exception.JustThawed, w.now-p.thawed < time.Second):
 	case h.ineligible:
@@ -166,8 +168,8 @@ func (a *Audit) requestsFailback(p *Process, c arbiter.Command) {
 	}
 }
 
-// failsBack checks that the ledger agrees to no failback during a maintenance, or between a failed
-// stop and an operator's command.
+// failsBack checks that the ledger agrees to no failback during a maintenance, and to no automatic
+// move between a failed stop and an operator's command.
 func (a *Audit) failsBack(c arbiter.Command, before arbiter.Record) {
 	switch c := c.(type) {
 	case arbiter.Release:
@@ -179,7 +181,7 @@ func (a *Audit) failsBack(c arbiter.Command, before arbiter.Record) {
 			return
 		}
 		a.Failbacks++
-		if before.Maintenance.On || a.stopFailed[c.Group] {
+		if before.Maintenance.On && !c.Failback.Failover || a.stopFailed[c.Group] {
 			a.w.fail("failback", "%s moves to %s; maintenance: %v, failed stop: %v", c.Group, c.To, before.Maintenance.On, a.stopFailed[c.Group])
 		}
 	}

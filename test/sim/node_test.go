@@ -45,12 +45,13 @@ type Node struct {
 	ledger      *Ledger // that its daemon was started with
 	moved       bool    // its file names the world's newest ledger
 
-	services   map[string]*hooked
-	stacks     map[string]*Stack   // by group
-	moods      map[string]itemMood // by the name of the item
-	replica    arbiter.Record      // the ledger as this node has it
-	ineligible map[string]bool     // its health checks fail
-	degraded   map[string]bool     // its checks with a weight fail
+	services    map[string]*hooked
+	stacks      map[string]*Stack   // by group
+	moods       map[string]itemMood // by the name of the item
+	replica     arbiter.Record      // the ledger as this node has it
+	ineligible  map[string]bool     // its health checks fail
+	degraded    map[string]bool     // its checks with a weight fail
+	wasDegraded bool                // such a check has failed at some time
 
 	cutIn, cutOut bool           // from, and to, the ledger
 	cutForGood    bool           // no command slips through

@@ -125,11 +125,14 @@ func (r report) about(p api.Problem) string {
 	return "daemon"
 }
 
-// ineligible finds the groups that this node could not hold, where their verdicts don't say so.
+// ineligible finds the groups that this node could not hold, where no verdict or check says so.
 func (r report) ineligible() []Finding {
 	var all byGroups
 	for _, g := range r.Groups {
-		if g.Role == "fault" && !g.CanTakeOver(r.Node) && g.Verdict.Cause.Node != r.Node && g.Verdict.State != api.StateDown {
+		said := g.Verdict.Cause.Node == r.Node || slices.ContainsFunc(g.Checks, func(c api.Check) bool {
+			return c.Failing && c.Weight == 0
+		})
+		if g.Role == "fault" && !g.CanTakeOver(r.Node) && !said && g.Verdict.State != api.StateDown {
 			all.add(g.Name, fault(Warning, problem.NodeIneligible, "", "this node can't take over now: "+g.Reason, "").of(r.Node))
 		}
 	}

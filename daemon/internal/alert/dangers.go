@@ -17,22 +17,28 @@ import (
 
 // DangerLog logs when a danger to a group begins and when it ends. The zero value is ready.
 type DangerLog struct {
-	open dangers // logged, and without an all-clear so far
+	found dangers // by the last update
+	open  dangers // logged, and without an all-clear so far
 	// notices has the number of the last notice that each group's keeper gave.
 	notices map[string]uint64
 }
 
 // Update compares the groups' dangers with those of the last call. n gets an alarm for new dangers
 // that have no notification of their own. A group without a Server comes with only Name, Config,
-// Machine, Conflicts and Unreachable.
-func (l *DangerLog) Update(cl *snapshot.Cluster, groups iter.Seq[*snapshot.Group], log *slog.Logger, n *Notifier) {
-	l.open = findDangers(cl, func(yield func(*snapshot.Group) bool) {
+// Machine, Conflicts and Unreachable. It reports whether any danger has begun or ended.
+func (l *DangerLog) Update(
+	cl *snapshot.Cluster, groups iter.Seq[*snapshot.Group], log *slog.Logger, n *Notifier,
+) (changed bool) {
+	found := findDangers(cl, func(yield func(*snapshot.Group) bool) {
 		for g := range groups {
 			if l.passNotice(g, n); !yield(g) {
 				return
 			}
 		}
-	}).report(l.open, log, n)
+	})
+	changed = !maps.Equal(found, l.found)
+	l.found, l.open = found, found.report(l.open, log, n)
+	return changed
 }
 
 // passNotice sends a keeper's news of an automatic rebuild, once.

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/snapshot/snapshottest"
@@ -48,11 +49,11 @@ func TestWait(t *testing.T) {
 		{"an hour is the most", "a", facts(returned(1<<30, time.Minute)), 0, time.Hour},
 		{"old returns are forgotten", "a", facts(returned(9, 121*time.Minute)), 0, 5 * time.Second},
 		{"a clock that went back forgets nothing", "a", facts(returned(2, -24*time.Hour)), 0, 30 * time.Second},
-		{"a failing holder is left within a minute", "a", facts(returned(9, 0), holderFails), 0, time.Minute},
+		{"no back-off delays a failover", "a", facts(returned(9, 0), holderFails), 3, 5 * time.Second},
 		{"but not before the delay", "a", facts(longDelay, returned(9, 0), holderFails), 0, 5 * time.Minute},
 		{"a database that has just been handed over may be stopping", "a", facts(func(f *Facts) { f.Config.Database, f.HandedOver = true, "a" }), 0, 10 * time.Second},
 		{"a move away doesn't back off", "c", facts(returned(9, 0), holderFails), 0, 5 * time.Second},
-		{"unless attempts have failed", "c", facts(holderFails), 2, 30 * time.Second},
+		{"failed attempts back off", "a", facts(), 2, 30 * time.Second},
 	} {
 		if got := tt.facts.wait(tt.member, tt.failed); got != tt.want {
 			t.Errorf("%s: %v, want %v", tt.name, got, tt.want)
@@ -61,12 +62,22 @@ func TestWait(t *testing.T) {
 }
 
 func TestOnlyReturnsAreCounted(t *testing.T) {
-	f := facts(returned(2, time.Minute), holderFails)
-	if got, want := f.Request("a"), (arbiter.FailbackRequest{Serial: 1, Returns: 3, At: wall}); got != want {
-		t.Errorf("a return: %+v, want %+v", got, want)
-	}
-	if got, want := f.Request("c"), (arbiter.FailbackRequest{Serial: 1, Returns: 2, At: f.State.At}); got != want {
-		t.Errorf("a move away: %+v, want %+v", got, want)
+	type request = arbiter.FailbackRequest
+	before, earlier := returned(2, time.Minute), wall-time.Minute.Milliseconds()
+	for _, tt := range []struct {
+		name, to string
+		facts    Facts
+		want     request
+	}{
+		{"a failback", "a", facts(before), request{Serial: 1, Returns: 3, At: wall}},
+		{"a failover that returns", "a", facts(before, holderFails),
+			request{Serial: 1, Returns: 3, At: wall, Bounces: 1, Failover: true}},
+		{"a move away", "c", facts(before, holderFails), request{Serial: 1, Returns: 2, At: earlier, Failover: true}},
+		{"release 0.5.0 can read it", "a", facts(before, holderFails, oldLedger), request{Serial: 1, Returns: 3, At: wall}},
+	} {
+		if got := tt.facts.Request(tt.to); got != tt.want {
+			t.Errorf("%s: %+v, want %+v", tt.name, got, tt.want)
+		}
 	}
 }
 
@@ -82,8 +93,11 @@ func TestPinFor(t *testing.T) {
 		{"unless its check fails", "a", facts(func(f *Facts) { f.Ranks["a"] = arbiter.Rank{Priority: 1, Failing: 1} }), arbiter.Pin{Node: "a", Failing: 1}},
 		{"a group without preempt", "c", facts(func(f *Facts) { f.Config.Preempt = false }), arbiter.Pin{}},
 	} {
-		if got := tt.facts.PinFor(tt.to); got != tt.want {
+		if got := tt.facts.PinFor(tt.to, true); got != tt.want {
 			t.Errorf("%s: %+v, want %+v", tt.name, got, tt.want)
+		}
+		if got := tt.facts.PinFor(tt.to, false); got != (arbiter.Pin{Node: tt.want.Node}) {
+			t.Errorf("%s, without force: %+v", tt.name, got)
 		}
 	}
 }
@@ -113,7 +127,7 @@ func TestAnUnreportedWeightMovesNothing(t *testing.T) {
 	c.Weighted = true
 	report := func(node string, priority uint8) bool {
 		n := cl.Record.Nodes[node]
-		n.Ranks = arbiter.Ranks(map[string]arbiter.Rank{"db": {Priority: priority}})
+		n.Ranks = arbiter.Ranks(map[string]arbiter.Rank{"db": {Priority: priority}}, nil)
 		cl.Record.Nodes[node] = n
 		f := FactsOf(cl, "db", c, time.Time{})
 		return f.Outranks("db1", f.Holder)
@@ -154,5 +168,88 @@ func TestResumingEndsTheBackOffOfFailedAttempts(t *testing.T) {
 	}
 	if p := timer.Step(0, "a", facts(func(f *Facts) { f.State.Resumed = 3 }), none); p.At != 5*time.Second {
 		t.Errorf("resumed: %+v", p)
+	}
+}
+
+func oldLedger(f *Facts) { f.OldLedger = true }
+
+func pinned(failing int) func(*Facts) {
+	return func(f *Facts) { f.State.Pin = arbiter.Pin{Node: "b", Failing: failing} }
+}
+
+func TestBrake(t *testing.T) {
+	maintenance, drain := func(f *Facts) { f.Maintenance = true }, func(f *Facts) { f.Draining = true }
+	fails := func(priority uint8, checks int) func(*Facts) {
+		return func(f *Facts) { f.Ranks["a"] = arbiter.Rank{Priority: priority, Failing: checks} }
+	}
+	for _, tt := range []struct {
+		name  string
+		facts Facts
+		want  api.FailbackState
+	}{
+		{"a pin delays a failback", facts(pinned(0)), api.FailbackPinned},
+		{"so does a maintenance", facts(maintenance), api.FailbackInMaintenance},
+		{"and a drain", facts(drain), api.FailbackDraining},
+		{"none delays a failover", facts(holderFails, pinned(0), maintenance, drain), ""},
+		{"a lighter check is healthier", facts(holderFails, fails(195, 1), maintenance), ""},
+		{"the same check is not", facts(holderFails, fails(100, 1), maintenance), api.FailbackInMaintenance},
+		{"a forced switchover holds", facts(holderFails, pinned(1)), api.FailbackPinned},
+		{"until a further check fails", facts(pinned(1), func(f *Facts) { f.Ranks["b"] = arbiter.Rank{Priority: 9, Failing: 2} }), ""},
+		{"a failed stop suspends both", facts(holderFails, func(f *Facts) { f.State.Suspended.Node = "a" }), api.FailbackSuspended},
+		{"an old ledger would refuse it", facts(holderFails, pinned(0), maintenance, oldLedger), api.FailbackInMaintenance},
+		{"but only in a maintenance", facts(holderFails, pinned(0), drain, oldLedger), ""},
+	} {
+		if got := tt.facts.Brake("a"); got != tt.want {
+			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestWhenAFailoverIsDue(t *testing.T) {
+	const now = time.Hour
+	bounced := func(times int) func(*Facts) {
+		return func(f *Facts) { returned(times, time.Minute)(f); f.State.Bounces = times }
+	}
+	for _, tt := range []struct {
+		name     string
+		facts    Facts
+		healthy  time.Duration // for how long the member has been
+		failures int           // of requests, just now
+		want     time.Duration
+	}{
+		{"one flapping member delays nothing", facts(holderFails, returned(9, 0)), 0, 0, 5 * time.Second},
+		{"the second bounce is free", facts(holderFails, bounced(1)), 0, 0, 5 * time.Second},
+		{"the third needs a steady member", facts(holderFails, bounced(2)), 0, 0, 30 * time.Second},
+		{"which it may be already", facts(holderFails, bounced(3)), 2 * time.Minute, 0, 5 * time.Second},
+		{"ten minutes are the most", facts(holderFails, bounced(99)), time.Minute, 0, 9 * time.Minute},
+		{"an old ledger counts every return", facts(holderFails, returned(2, 0), oldLedger), 0, 0, 30 * time.Second},
+		{"a failed request is repeated within a minute", facts(holderFails), now, 9, time.Minute},
+	} {
+		var timer Timer
+		timer.HealthChanged(now - tt.healthy)
+		for range tt.failures {
+			timer.Failed(now)
+		}
+		if p := timer.Step(now, "a", tt.facts, func() Obstacle { return Obstacle{} }); p.At-now != tt.want {
+			t.Errorf("%s: in %v, want %v", tt.name, p.At-now, tt.want)
+		}
+	}
+}
+
+func TestAForcedPinEndsWhenItsCheckPasses(t *testing.T) {
+	in := arbiter.Group{Epoch: 2, Holder: snapshottest.Boot("b")}
+	in.Failback.Pin = arbiter.Pin{Node: "b", Failing: 1}
+	nginx, disk := arbiter.FailedCheck{Name: "nginx", Weighted: true}, arbiter.FailedCheck{Name: "disk", Weighted: true}
+	for name, then := range map[string][]arbiter.FailedCheck{"all pass": nil, "another fails instead": {disk}} {
+		var a Accepted
+		if c, due := a.Step("b", "web", in, []arbiter.FailedCheck{nginx}); due {
+			t.Errorf("%s: %v while the check still fails", name, c)
+		}
+		if c, due := a.Step("b", "web", in, then); !due || c.Pin != (arbiter.Pin{Node: "b"}) {
+			t.Errorf("%s: %+v, due: %v", name, c, due)
+		}
+		if _, due := a.Step("b", "web", in, []arbiter.FailedCheck{nginx}); !due {
+			t.Errorf("%s: a new failure is accepted before the ledger has agreed", name)
+		}
 	}
 }

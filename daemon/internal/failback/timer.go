@@ -1,6 +1,10 @@
 package failback
 
-import "time"
+import (
+	"time"
+
+	"github.com/solevip/solevip/api"
+)
 
 // Timer counts for how long this node has outranked a group's holder in good health. The zero value
 // is ready.
@@ -9,7 +13,8 @@ type Timer struct {
 	since    time.Duration
 	failed   int // recent requests in a row that did not bring the group here
 	failedAt time.Duration
-	resumed  uint64 // see [arbiter.Failback.Resumed]
+	steadyAt time.Duration // when this node's health last changed
+	resumed  uint64        // see [arbiter.Failback.Resumed]
 
 	trialEnds time.Duration // see [Timer.Unserved]
 	unserved  string
@@ -38,13 +43,15 @@ const noticeTime = 2 * time.Second
 func (t *Timer) Step(now time.Duration, self string, f Facts, obstacle func() Obstacle) Plan {
 	switch {
 	case f.State.Resumed != t.resumed:
-		*t = Timer{running: t.running, since: t.since, resumed: f.State.Resumed}
+		*t = Timer{running: t.running, since: t.since, steadyAt: t.steadyAt, resumed: f.State.Resumed}
 	case f.Holder == self:
 		t.failed, t.unserved = 0, ""
 	case now-t.failedAt > memory:
 		t.failed = 0
 	}
-	if !f.Outranks(self, f.Holder) || f.Pinned() || f.Suspended() || f.WaitsForDrain(self) {
+	// The delay goes on during a maintenance, so that the group returns as soon as that ends.
+	brake, failover := f.Brake(self), f.IsFailover(self)
+	if !f.Outranks(self, f.Holder) || brake != "" && brake != api.FailbackInMaintenance {
 		t.Reset()
 		return Plan{}
 	}
@@ -66,17 +73,26 @@ func (t *Timer) Step(now time.Duration, self string, f Facts, obstacle func() Ob
 		}
 		// One move is enough. But a failing holder is not left to a member that has long to wait.
 		soon := rank.Due-f.Wall < firstBackOff.Milliseconds()
-		wait, yields = max(wait, noticeTime), yields || rank.Due != 0 && rank.Why == "" && (soon || !f.Healthier(self))
+		wait, yields = max(wait, noticeTime), yields || rank.Due != 0 && rank.Why == "" && (soon || !failover)
 	}
 	p := Plan{Scheduled: true, At: t.since + wait}
+	if failover {
+		p.At = max(p.At, t.steadyAt+f.steadyTime(self))
+	}
+	if failover && t.failed > 0 {
+		p.At = max(p.At, t.failedAt+backOff(0, t.failed, longestRetry))
+	}
 	if now >= p.At {
-		p.Why, p.Move = o.Why, o.Why == "" && !yields && !f.Maintenance
+		p.Why, p.Move = o.Why, o.Why == "" && !yields && brake == ""
 	}
 	return p
 }
 
 // Reset begins the wait anew, as after any fault of this node.
 func (t *Timer) Reset() { t.running = false }
+
+// HealthChanged notes that this node has a fault, or that the number of its failing checks is new.
+func (t *Timer) HealthChanged(now time.Duration) { t.steadyAt = now }
 
 // Arrived notes that a request has brought the group here.
 func (t *Timer) Arrived(now time.Duration) { t.trialEnds, t.running = now+probation, false }

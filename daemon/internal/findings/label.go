@@ -13,11 +13,13 @@ type label struct {
 	Node    string       `json:"n,omitempty"`
 	Device  string       `json:"d,omitempty"`
 	RunOn   string       `json:"o,omitempty"`
-	Lengths [4]int       `json:"l"` // of What, the whole advice, Remedy and Command
+	Lengths [4]int       `json:"l"`           // of What, the whole advice, Remedy and Command
+	Denies  bool         `json:"b,omitempty"` // see [problem.Problem.DeniesFailover]
 }
 
 func labelOf(p api.Problem) label {
-	return label{p.Code, p.Group, p.Node, p.Device, p.RunOn, [4]int{len(p.What), len(p.Advice()), len(p.Remedy), len(p.Command)}}
+	lengths := [4]int{len(p.What), len(p.Advice()), len(p.Remedy), len(p.Command)}
+	return label{p.Code, p.Group, p.Node, p.Device, p.RunOn, lengths, p.DeniesFailover}
 }
 
 // problem puts a label and its sentence together. If they don't match, the sentence stays whole.
@@ -29,7 +31,7 @@ func (l label) problem(text string) api.Problem {
 	}
 	tail := text[len(text)-advice:]
 	p := api.Problem{
-		Code: l.Code, Group: l.Group, Node: l.Node, Device: l.Device, RunOn: l.RunOn,
+		Code: l.Code, Group: l.Group, Node: l.Node, Device: l.Device, RunOn: l.RunOn, DeniesFailover: l.Denies,
 		What: text[:what], Remedy: tail[:remedy], Command: tail[advice-command:],
 	}
 	if p.String() != text {

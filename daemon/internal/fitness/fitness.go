@@ -89,6 +89,24 @@ func Manager(ineligible problem.Problem, checks []health.CheckState) string {
 	return ""
 }
 
+// FailedChecks are those of a group's checks that every node must know of. A replica that is ineligible
+// is left out, because [Manager] says so.
+func FailedChecks(checks []health.CheckState) (out []arbiter.FailedCheck) {
+	for _, c := range checks {
+		if !c.Fails() || c.Fault() && c.IsReplica() {
+			continue
+		}
+		why := c.Why
+		if c.State != health.Bad {
+			why = fmt.Sprintf("it lowers the priority by %d", -c.Weight*c.Count)
+		}
+		out = append(out, arbiter.FailedCheck{
+			Name: arbiter.Brief(c.Name), Why: arbiter.Brief(why), Weighted: !c.Fault(), Replica: c.IsReplica(),
+		})
+	}
+	return out
+}
+
 // Fault returns what is broken on this node: a check, the database server, a service or a link. It
 // is "" if nothing is.
 func (f Facts) Fault(now time.Duration) string {

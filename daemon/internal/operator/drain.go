@@ -94,7 +94,7 @@ func stateAfter(req api.DrainRequest) arbiter.DrainState {
 func (q *Drains) set(ctx context.Context, own *arbiter.Drain, state arbiter.DrainState) error {
 	c := arbiter.SetDrain{
 		Node: q.Self, Target: q.Self, Seen: own.Serial, State: state,
-		Operator: own.Operator, Reason: own.Reason, Failure: own.Failure, Failing: own.Failing,
+		Operator: own.Operator, Reason: own.Reason, Failure: own.Failure,
 	}
 	if err := q.Client.Agree(ctx, c); err != nil {
 		return ledger.Explain(err)
@@ -141,9 +141,6 @@ func (q *Drains) acquire(ctx context.Context, own arbiter.Drain, req api.DrainRe
 		return a, nil
 	}
 	own.Operator, own.Reason, own.Failure = req.Operator, req.Reason, ""
-	if !repeats {
-		own.Failing = len(drain.FailingChecks(s))
-	}
 	if err := q.set(ctx, &own, arbiter.DrainSwitching); err != nil {
 		return a, err
 	}
@@ -223,7 +220,7 @@ func (q *Drains) checkHealth(ctx context.Context, own arbiter.Drain) error {
 		return err
 	}
 	fault := drain.Health(s, q.Self)
-	if failing := drain.FailingChecks(s); fault.What == "" && len(failing) > own.Failing {
+	if failing := drain.FailingChecks(s); fault.What == "" && len(failing) > 0 {
 		fault.What = "these checks with a weight fail: " + strings.Join(failing, ", ")
 	}
 	switch {

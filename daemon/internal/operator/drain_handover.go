@@ -79,10 +79,6 @@ func whyNotSpared(snap *snapshot.Snapshot, s api.Status, repeats bool) string {
 		return why
 	}
 	forecaster := status.Forecaster(snap)
-	failing := func(node, group string) int {
-		rank, _ := snap.Cluster.Record.Nodes[node].Rank(group)
-		return rank.Failing
-	}
 	for _, held := range drain.Held(s, s.Node) {
 		g := snap.Group(held.Name)
 		if g == nil || !switchesOver(held) {
@@ -94,8 +90,6 @@ func whyNotSpared(snap *snapshot.Snapshot, s api.Status, repeats bool) string {
 			return err.Error()
 		case !p.warning.IsZero():
 			return fmt.Sprintf("%s may fail to take over %s: %s", p.to, g.Name, p.warning.What)
-		case failing(p.to, g.Name) > failing(s.Node, g.Name):
-			return fmt.Sprintf("%s would take over %s, but more checks with a weight fail there than here", p.to, g.Name)
 		}
 	}
 	return ""

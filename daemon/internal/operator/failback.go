@@ -34,8 +34,8 @@ type Failback struct {
 	moves *Moves
 	group string
 	move  move
-	// urgent says that the group leaves failing checks. That is no planned move.
-	urgent bool
+	// failover says that the group leaves failing checks. That is no planned move.
+	failover bool
 }
 
 // Plan makes the checks of an operator's switchover. Nobody reads a warning here, so whatever would
@@ -51,6 +51,10 @@ func (fb *Failbacks) Plan(group string, f failback.Facts) (Failback, failback.Ob
 		return Failback{}, failback.Obstacle{Why: refusal.What, Passing: p.unproved}
 	}
 	heard, missed := status.HearsHolder(g)
+	failover := f.IsFailover(self)
+	if failover { // the weights have judged this node's checks
+		p.warning = p.warningBesideChecks()
+	}
 	doubt := cmp.Or(p.warning, ownDoubt(snap, group), snap.Failures[f.Holder][group].Stop.On(group, f.Holder))
 	loss, lossMayPass := fitness.Proof(snap.Cluster, g).SlotLoss(self)
 	switch nodes := snap.Cluster.Record.Nodes; {
@@ -60,18 +64,18 @@ func (fb *Failbacks) Plan(group string, f failback.Facts) (Failback, failback.Ob
 		return Failback{}, failback.Obstacle{Why: "a switchover is in progress", Passing: true}
 	case !doubt.IsZero(): // its code leads to the warning, which has the remedy
 		return Failback{}, failback.Obstacle{Why: doubt.What + doubt.Code.Tag()}
-	case !loss.IsZero() && (!f.Healthier(self) || p.primary.LeavesBehind != ""):
+	case !loss.IsZero() && (!failover || p.primary.LeavesBehind != ""):
 		// A failing check outweighs a physical slot, but not the changes that a logical one still owes.
 		return Failback{}, failback.Obstacle{Why: loss.What + loss.Code.Tag(), Passing: lossMayPass}
-	case !f.Healthier(self) && !confdiff.SamePriorities(nodes[self].Shared, nodes[f.Holder].Shared, group):
+	case !failover && !confdiff.SamePriorities(nodes[self].Shared, nodes[f.Holder].Shared, group):
 		// By its own file, the holder might take the group back.
 		return Failback{}, failback.Obstacle{Why: fmt.Sprintf("the configurations of %s and %s differ", self, f.Holder)}
-	case !heard && !f.Healthier(self): // this node may be the one that clients can't reach
+	case !heard && !failover: // this node may be the one that clients can't reach
 		why := fmt.Sprintf("the VRRP adverts of %s don't reach %s", f.Holder, self)
 		return Failback{}, failback.Obstacle{Why: why, Passing: !missed}
 	}
 	p.failback = f.Request(self)
-	return Failback{moves: fb.moves, group: group, move: p, urgent: f.Healthier(self)}, failback.Obstacle{}
+	return Failback{moves: fb.moves, group: group, move: p, failover: failover}, failback.Obstacle{}
 }
 
 // ownDoubt is why this node may fail to start a group. The forecast for a replica that is not the
@@ -89,7 +93,7 @@ func ownDoubt(snap *snapshot.Snapshot, group string) api.Problem {
 // Run requests the switchover, and waits for its end.
 func (f Failback) Run(ctx context.Context) (err error) {
 	q, p := f.moves, f.move
-	if !f.urgent {
+	if !f.failover {
 		if err := q.refuseSlotLoss(ctx, f.group, p.to); err != nil { // one may be newer than the plan
 			return err
 		}
@@ -97,6 +101,9 @@ func (f Failback) Run(ctx context.Context) (err error) {
 	if p.replaces {
 		if p, err = q.replaceStandby(ctx, api.SwitchoverRequest{Group: f.group, NoPin: true}, p); err != nil {
 			return err
+		}
+		if f.failover {
+			p.warning = p.warningBesideChecks()
 		}
 		if p.from.Epoch != f.move.from.Epoch || !p.warning.IsZero() {
 			return errors.New(cmp.Or(p.warning.What, "the group has moved meanwhile"))
@@ -108,8 +115,8 @@ func (f Failback) Run(ctx context.Context) (err error) {
 }
 
 // pinFor is the pin of an operator's switchover of a group.
-func pinFor(cl *snapshot.Cluster, g *snapshot.Group, to string) arbiter.Pin {
-	return failback.FactsOf(cl, g.Name, g.Config, time.Now()).PinFor(to)
+func pinFor(cl *snapshot.Cluster, g *snapshot.Group, to string, forced bool) arbiter.Pin {
+	return failback.FactsOf(cl, g.Name, g.Config, time.Now()).PinFor(to, forced)
 }
 
 // resumeFailback ends a group's pin, suspension and back-off. It moves nothing itself.

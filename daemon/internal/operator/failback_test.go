@@ -32,7 +32,7 @@ func TestOnlyALogicalSlotKeepsAGroupOnFailingChecks(t *testing.T) {
 
 			loop := &deafLoop{fixedLoop: fixedLoop{snap: snap}}
 			facts := failback.Facts{Config: snap.Group("db").Config, Holder: "db1"}
-			facts.Ranks = map[string]arbiter.Rank{"db1": {Failing: row.failing}, "db3": {}}
+			facts.Ranks = map[string]arbiter.Rank{"db1": {Failing: row.failing}, "db3": {Priority: 100}}
 			move, obstacle := NewFailbacks(&Moves{Self: "db3", Loop: loop}, snap).Plan("db", facts)
 			if row.waits != strings.Contains(obstacle.Why, row.slot.Name) || !row.waits && obstacle.Why != "" {
 				t.Fatalf("%+v: the obstacle is %q", row, obstacle.Why)

@@ -156,8 +156,18 @@ type move struct {
 	primary  proof.Side  // the holder's database server, when the move was planned
 	services bool        // the group has some
 	warning  api.Problem // an obstacle that does not refuse the move
-	pin      arbiter.Pin
-	failback arbiter.FailbackRequest // zero for an operator's move
+	// worseChecks is [verdict.Forecast.WorseChecks]. It is also the warning, unless there is another.
+	worseChecks api.Problem
+	pin         arbiter.Pin
+	failback    arbiter.FailbackRequest // zero for an operator's move
+}
+
+// warningBesideChecks is the warning, unless that is only about the target's health checks.
+func (m move) warningBesideChecks() api.Problem {
+	if m.warning == m.worseChecks {
+		return api.Problem{}
+	}
+	return m.warning
 }
 
 // planMove checks a request, and chooses its target.
@@ -181,7 +191,7 @@ func planWith(forecaster status.ForecastFunc, snap *snapshot.Snapshot, g *snapsh
 		primary: fitness.Proof(cl, g).Side(from.Holder.Node), services: len(g.Config.Services) > 0,
 	}
 	if !req.NoPin {
-		m.pin = pinFor(cl, g, to)
+		m.pin = pinFor(cl, g, to, req.Force)
 	}
 	if err != nil || to == from.Holder.Node {
 		return m, err
@@ -200,6 +210,14 @@ func planWith(forecaster status.ForecastFunc, snap *snapshot.Snapshot, g *snapsh
 		m.unproved = why.Passing
 		return m, &api.Error{What: fmt.Sprintf("%s can't move: %s", g.Name, why.What), Hint: why.Advice()}
 	}
+	// Only an operator's request is refused for the target's checks. The other callers get the warning.
+	var worse error
+	if m.worseChecks = forecast[to].WorseChecks; !m.worseChecks.IsZero() && !req.Force && !req.NoPin {
+		worse = &api.Error{
+			What: fmt.Sprintf("%s can't take over %s: %s", to, g.Name, m.worseChecks.What),
+			Hint: "fix that first" + orForce,
+		}
+	}
 	if known := fitness.Proof(cl, g); needsReplacement(known, to) {
 		if why := whyNoReplacement(known, to, req.Force); why != "" {
 			m.unproved = known.Obstacle(to) == "" && !cl.Record.Maintenance.On
@@ -209,8 +227,8 @@ func planWith(forecaster status.ForecastFunc, snap *snapshot.Snapshot, g *snapsh
 			m.unproved = why.Passing
 			return m, refusedTarget(g.Name, to, why)
 		}
-		m.replaces = true
-		return m, nil
+		m.replaces, m.warning = true, m.worseChecks
+		return m, worse
 	}
 	m.cleared = clearedBy(fitness.Proof(cl, g), to)
 	why := forecast[to].Refusal
@@ -225,7 +243,7 @@ func planWith(forecaster status.ForecastFunc, snap *snapshot.Snapshot, g *snapsh
 	if m.warning.Code == problem.StoppedInMaintenance {
 		m.warning = api.Problem{} // it is no obstacle to a switchover
 	}
-	return m, nil
+	return m, worse
 }
 
 // refusedTarget is the error of a switchover to a member that the forecast rules out.
@@ -248,6 +266,8 @@ func refusedTarget(group, to string, why verdict.Cause) error {
 func preference(f verdict.Forecast) int {
 	switch {
 	case f.Refusal.IsZero() && f.Handover == api.HandoverPossible:
+		return 4
+	case f.Refusal.IsZero() && f.WorseChecks.IsZero():
 		return 3
 	case f.Refusal.IsZero():
 		return 2

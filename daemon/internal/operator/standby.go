@@ -79,7 +79,7 @@ func awaitReplaced(ctx context.Context, loop Loop, node string, before *snapshot
 const orForce = "; --force moves the group anyway"
 
 // refuseUnrehearsed refuses to take a node out of service if one of its groups would go to a member
-// whose rehearsal has failed.
+// whose rehearsal has failed, or whose health checks are worse.
 func refuseUnrehearsed(ctx context.Context, loop Loop, snap *snapshot.Snapshot, req api.OutOfServiceRequest) error {
 	for _, g := range snap.Groups {
 		in := snap.Cluster.Record.Groups[g.LedgerName]
@@ -95,6 +95,7 @@ func refuseUnrehearsed(ctx context.Context, loop Loop, snap *snapshot.Snapshot, 
 		if refusal := forecast[to].Refusal; why.IsZero() && refusal.Code.Row().RefusesSwitchover {
 			why = refusal
 		}
+		why.Problem = cmp.Or(why.Problem, forecast[to].WorseChecks)
 		if !why.IsZero() {
 			return &api.Error{
 				What: fmt.Sprintf("%s stays in service, because %s can't take over %s: %s", req.Node, to, g.Name, why.What),

@@ -32,6 +32,7 @@ type GroupConfig struct {
 	NodePort     uint16
 	StartDelay   time.Duration
 	Services     service.List
+	PromoteHook  bool              // it has one
 	PromoteTime  time.Duration     // how long the promote hook and the services may take to start
 	HandOverTime time.Duration     // how long a planned move may take on the former holder
 	Database     bool              // this node has a server for the group
@@ -73,9 +74,11 @@ type Group struct {
 	Serves     bool        // this node holds it, its addresses are up, and all its services run
 	Ineligible api.Problem // the last result of package fitness; zero if this node may hold it
 	Checks     []health.CheckState
-	StuckHook  string // a killed process of a hook that still exists
-	Outage     Outage
-	Services   service.Report // zero on a node that is no member
+	// FailedChecks are what this node's beats report of them.
+	FailedChecks []arbiter.FailedCheck
+	StuckHook    string // a killed process of a hook that still exists
+	Outage       Outage
+	Services     service.Report // zero on a node that is no member
 
 	Routers     []Router
 	ActivePeer  Peer                  // the other router that was heard to be active

@@ -175,6 +175,9 @@ func serverHasRecovered(snap *snapshot.Snapshot, node string, p api.Problem) boo
 		return false
 	}
 	s := fitness.Proof(snap.Cluster, g).Side(node)
+	if p.DeniesFailover && DatabaseCase(snap.Cluster, g).Replicates(node) && !s.Errant && s.Lacks == "" {
+		return true
+	}
 	if p.Code == problem.NeedsCopy {
 		return s.Receiving && s.Trusted && !s.NotSetUp
 	}
@@ -202,9 +205,9 @@ func DatabaseWarnings(cl *snapshot.Cluster, g *snapshot.Group, r database.Report
 	case in.Data.IsDetached() || c.Unread:
 		return nil
 	case !in.Data.Known():
-		return []problem.Problem{c.Unnamed()}
+		return denyFailover(c.Unnamed())
 	case r.NotSetUp && !r.Stop.Ordered && in.Data.Primary != self:
-		return []problem.Problem{c.NeedsCopy(self, self+" is not set up as a replica yet")}
+		return denyFailover(c.NeedsCopy(self, self+" is not set up as a replica yet"))
 	}
 	var out []problem.Problem
 	side := c.Side(self)
@@ -219,22 +222,33 @@ func DatabaseWarnings(cl *snapshot.Cluster, g *snapshot.Group, r database.Report
 		out = append(out, standbyWarnings(cl, g, c)...)
 	}
 	if r.Stop.Ordered && r.Copying.Phase != "" { // a rebuild stops the server, and nobody should start it meanwhile
-		return out
+		return denyFailover(out...)
 	}
 	if r.Stop.Ordered {
-		return append(out, proof.Stopped(self, r.Stop.Undo))
+		return denyFailover(append(out, proof.Stopped(self, r.Stop.Undo))...)
 	}
 	if r.Errant != nil && !side.OnlyCopy && !side.ClaimsRebuild {
 		out = append(out, c.HasErrant(self))
 	}
+	out = denyFailover(out...)
 	for _, p := range r.Problems {
 		onlyBlocked := p.Code == problem.NotApplying && r.Replay.Blocked != "" // the verdict or the replica problems say if that matters
 		mayBeStarting := p.Code == problem.ServerDown && !ServerIsDown(cl, g, r)
 		if p.Breaks || p.Warns && !onlyBlocked && !mayBeStarting {
-			out = append(out, c.Advised(serverProblem(self, p)))
+			found := c.Advised(serverProblem(self, p))
+			found.DeniesFailover = p.Breaks
+			out = append(out, found)
 		}
 	}
 	return out
+}
+
+// denyFailover sets [problem.Problem.DeniesFailover].
+func denyFailover(all ...problem.Problem) []problem.Problem {
+	for i := range all {
+		all[i].DeniesFailover = true
+	}
+	return all
 }
 
 // standbyWarnings warn on the primary, once it has had no proved standby for a while.
@@ -242,14 +256,15 @@ func standbyWarnings(cl *snapshot.Cluster, g *snapshot.Group, c proof.Case) []pr
 	if slices.Contains(g.Config.Members, ExpectedAway(cl)) { // the verdict still says that no failover is possible
 		return nil
 	}
-	if g.Proof.LongAlone(cl.Now) {
+	standbyNamed := cl.Record.Groups[c.Group].Data.Standby != "" // the watch may be a second behind
+	if !standbyNamed && g.Proof.LongAlone(cl.Now) {
 		return []problem.Problem{{
 			Code: problem.NoStandby, Node: cl.Self, Remedy: "to see why", Command: problem.Solevip("db", "status", g.Name),
 			What: fmt.Sprintf("%s has no synchronous standby: if %[1]s fails, the database is down until it returns", cl.Self),
 		}}
 	}
 	// Without writes there is no proof, and that has a cause of its own.
-	if cl.Record.Groups[c.Group].Data.Standby == "" || !g.Proof.LongUnproved(cl.Now) || !g.Proof.Down(cl.Now, c).IsZero() {
+	if !standbyNamed || !g.Proof.LongUnproved(cl.Now) || !g.Proof.Down(cl.Now, c).IsZero() {
 		return nil
 	}
 	standby, why := g.Proof.Successor(cl.Now, c)

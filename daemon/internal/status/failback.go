@@ -40,22 +40,17 @@ func failbackStatus(cl *snapshot.Cluster, g *snapshot.Group, s *api.Group) *api.
 	}
 	rank, ranked := f.Ranks[to]
 	out := &api.Failback{Preferred: to, State: api.FailbackWaiting, DelayMS: f.Wait(to).Milliseconds()}
+	out.Failover = g.Config.Preempt && f.IsFailover(to)
 	var obstacle string
 	if i := slices.IndexFunc(s.Candidates, func(c api.Candidate) bool { return c.Node == to }); i >= 0 {
 		obstacle = s.Candidates[i].HandoverObstacle.What
 	}
 	// What lasts longest comes first.
-	switch {
+	switch brake := f.Brake(to); {
 	case !g.Config.Preempt:
 		out.State, out.DelayMS = api.FailbackOff, 0
-	case f.Suspended():
-		out.State = api.FailbackSuspended
-	case f.Pinned():
-		out.State = api.FailbackPinned
-	case f.Maintenance:
-		out.State = api.FailbackInMaintenance
-	case f.WaitsForDrain(to):
-		out.State = api.FailbackDraining
+	case brake != "":
+		out.State = brake
 	case ranked && rank.Why != "":
 		out.Why = rank.Why
 	case ranked && rank.Due != 0 && f.Outranks(to, f.Holder):

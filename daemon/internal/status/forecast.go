@@ -99,7 +99,7 @@ func applyForecast(s *api.Group) {
 		return
 	}
 	for _, c := range s.Candidates {
-		if c.Node != d.Standby {
+		if c.Node != d.Standby || c.CanTakeOver {
 			continue
 		}
 		for i := range d.Nodes {

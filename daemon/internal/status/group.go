@@ -53,7 +53,7 @@ func groupStatus(cl *snapshot.Cluster, g *snapshot.Group, quorum bool) api.Group
 	if g.HasDatabase {
 		s.InForce = protectionInForce(cl, g)
 	}
-	s.Checks = checkStatus(g)
+	s.Checks = checkStatus(g, g.Machine.Up)
 	name := g.LedgerName
 	entry := agreed(cl, g)
 	is := g.Machine
@@ -157,16 +157,6 @@ func activeElsewhere(g *snapshot.Group) bool {
 func Instances(routers []snapshot.Router) (out []api.Instance) {
 	for _, r := range routers {
 		out = append(out, api.Instance{Name: r.Name, Priority: int(r.Priority)})
-	}
-	return out
-}
-
-// checkStatus converts a group's health checks.
-func checkStatus(g *snapshot.Group) []api.Check {
-	var out []api.Check
-	for _, s := range g.Checks {
-		c := api.Check{Name: s.Name, State: s.State.String(), Weight: s.Weight, Reason: s.Why, Replica: s.Manager != ""}
-		out = append(out, c)
 	}
 	return out
 }

@@ -43,10 +43,11 @@ func Build(snap *snapshot.Snapshot, local *snapshot.Local, d Details) api.Status
 		Certificates: local.Certificates, Maintenance: maintenanceStatus(snap.Maintenance, cl.Now),
 		Upgrade: upgrade(cl), Sealed: cl.Record.Sealed(), Drain: Drain(cl),
 	}
+	var failing []api.Problem
 	for g, one := range Groups(snap, s.Quorum, d.Drift) {
 		one.Services = serviceStatus(snap, g, s.Quorum)
 		describeFailback(cl, g, &one)
-		s.Groups = append(s.Groups, one)
+		s.Groups, failing = append(s.Groups, one), append(failing, checkProblems(cl, g, one.Holder)...)
 	}
 	s.Problems = ownProblems(snap, local, d)
 	s.Warnings = problem.Texts(s.Problems)
@@ -57,6 +58,8 @@ func Build(snap *snapshot.Snapshot, local *snapshot.Local, d Details) api.Status
 	for _, f := range slices.Backward(cl.Record.Fences) {
 		s.Fences = append(s.Fences, Fence(f))
 	}
+	reconcile(&s)
+	s.Problems = append(s.Problems, failing...)
 	s.Problems = tasks.Complete(s)
 	return s
 }
@@ -105,11 +108,7 @@ func findingsOf(snap *snapshot.Snapshot, node string) *api.Findings {
 	if f == nil {
 		return nil
 	}
-	for i, p := range slices.Backward(f.Problems) {
-		if serverHasRecovered(snap, node, p) {
-			f.Problems, f.Warnings = slices.Delete(f.Problems, i, i+1), slices.Delete(f.Warnings, i, i+1)
-		}
-	}
+	dropFindings(f, func(p api.Problem) bool { return serverHasRecovered(snap, node, p) })
 	failed := append(failureProblems(snap, node), serviceProblems(snap, node)...)
 	f.Problems, f.Warnings = append(failed, f.Problems...), append(problem.Texts(failed), f.Warnings...)
 	return f

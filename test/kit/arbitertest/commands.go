@@ -70,7 +70,7 @@ func (c *Commands) For(node string, r arbiter.Record) arbiter.Command {
 			renewal.Successors = arbiter.SuccessorsNamed(c.target(self, r).Node)
 		}
 		if r.KnowsFailback() && renewal.Ineligible == "" {
-			renewal.Ranks = arbiter.Ranks(map[string]arbiter.Rank{"mysql": {Priority: uint8(renewal.Seen)}})
+			renewal.Ranks = arbiter.Ranks(map[string]arbiter.Rank{"mysql": {Priority: uint8(renewal.Seen)}}, nil)
 		}
 		if r.KnowsPlatforms() && renewal.Down == "" {
 			renewal.Platform = arbiter.Virtual
