@@ -47,7 +47,7 @@ var failbackMistakes = []mistake{
 		{"daemon/failback.go", "if !fit || s.rank", "if !fit && !planted || s.rank"},
 	}},
 	{name: "a failback never backs off", in: failbackPair, play: weightFlaps, edits: []edit{
-		{"daemon/internal/failback/failback.go", "if repeats <= 0 {", "if repeats <= 0 || planted {"},
+		{"daemon/internal/failback/failback.go", "if repeats <= 0 ||", "if repeats <= 0 || planted ||"},
 	}},
 	{name: "a switchover pins nothing", in: failbackPair, play: switchoverPins, edits: []edit{
 		{"arbiter/failback.go", "if f.NextPin.Node == node {", "if f.NextPin.Node == node && !planted {"},
@@ -287,11 +287,15 @@ func pinYields(w *World) {
 	w.weigh(second, "g1", false)
 	w.arrives(first, w.plan.PreemptDelay+failbackSlack)
 
-	// An operator may choose a member whose check fails.
+	// An operator may force the group onto a member whose check fails. That holds until it passes.
 	w.runTo(w.now + 3*time.Second)
-	w.switchover(first, second, "g1")
+	w.forceSwitchover(second, "g1")
 	w.arrives(second, failbackSlack)
 	w.rests(second, 2*time.Minute)
+	w.weigh(second, "g1", true)
+	w.rests(second, 5*time.Second)
+	w.weigh(second, "g1", false)
+	w.arrives(first, w.plan.PreemptDelay+failbackSlack)
 }
 
 func stopFailsInFailback(w *World) {

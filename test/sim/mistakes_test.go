@@ -37,6 +37,7 @@ func simulatedMistakes() []mistake {
 		mistakes, deviceMistakes, routineMistakes, databaseMistakes, proofMistakes, restoreMistakes,
 		ailmentMistakes, refusalMistakes, ackMistakes, replacementMistakes, moveMistakes, handOverMistakes,
 		admissionMistakes, rehearsalMistakes, rejoinMistakes, rebuildMistakes, restartMistakes, speedMistakes,
+		checkMistakes,
 		verdictMistakes, greenMistakes, forecastMistakes, serviceMistakes, failsafeMistakes, asyncMistakes,
 		screenMistakes, endpointMistakes, foundOffMistakes, reportedUpMistakes,
 		unfencedMistakes, failbackMistakes, drainMistakes, slotMistakes,

@@ -44,6 +44,7 @@ func (d *Data) watch() {
 					}
 				}
 				s.judgeStatus()
+				d.w.judgeDetails(status)
 			})
 			return err
 		})

@@ -116,6 +116,20 @@ var troubles = map[string]func(w *World, n *Node, group string){
 	},
 }
 
+// weightTroubles are those of a world whose groups have a check with a weight.
+var weightTroubles = map[string]func(w *World, n *Node, group string){
+	"bad weighted check": func(w *World, n *Node, group string) { w.weigh(n, group, false) },
+	"bad weighted check everywhere": func(w *World, _ *Node, group string) {
+		for _, n := range w.members() {
+			w.weigh(n, group, false)
+		}
+	},
+	"forced switchover to a bad weighted check": func(w *World, n *Node, group string) {
+		w.weigh(n, group, false)
+		w.after(3*time.Second, func() { w.forceSwitchover(n, group) })
+	},
+}
+
 // itemTroubles are those of a world with services. Each also says what happens to the item then.
 var itemTroubles = map[string]func(w *World, n *Node, group string){
 	"item not installed":    itemTrouble(itemInvalid, (*Item).die),
@@ -174,6 +188,9 @@ func (w *World) someTroubles() (some []string) {
 		if w.plan.Unfenced && w.chance(50) {
 			from = unfencedTroubles
 		}
+		if w.plan.Preempt && w.chance(60) {
+			from = weightTroubles
+		}
 		some = append(some, oneOf(w, slices.Sorted(maps.Keys(from))...))
 	}
 	return some
@@ -205,7 +222,9 @@ func (w *World) suffer(some ...string) {
 	for _, trouble := range some {
 		n, group := w.members()[w.rng.IntN(w.plan.Members)], w.groups[w.rng.IntN(len(w.groups))]
 		w.log("a trouble that lasts, for %s and %s: %s", n.name, group, trouble)
-		for _, table := range []map[string]func(*World, *Node, string){troubles, itemTroubles, unfencedTroubles} {
+		for _, table := range []map[string]func(*World, *Node, string){
+			troubles, itemTroubles, unfencedTroubles, weightTroubles,
+		} {
 			if happen := table[trouble]; happen != nil {
 				happen(w, n, group)
 			}

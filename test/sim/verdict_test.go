@@ -22,6 +22,7 @@ var observedKinds = []kind{
 	{"databases under lease", leased, func(p *Plan) { unfenced(p); observed(p) }},
 	{"databases and standby-detached", fenced, func(p *Plan) { unfenced(p); observed(p) }},
 	{"services", fenced, func(p *Plan) { withServices(p); observed(p) }},
+	{"weights", fenced, func(p *Plan) { withFailback(p); observed(p) }},
 }
 
 // TestVerdicts wants the truth of every node's status, while troubles last.
@@ -76,6 +77,7 @@ func (w *World) judgeVerdicts() {
 	}
 	for _, group := range w.groups {
 		w.judgeNow(group, said)
+		w.judgeChecks(group, said)
 	}
 	if w.Found != "" {
 		return
@@ -105,6 +107,8 @@ func (w *World) judgeNoFailover(group string, s api.Status) {
 		return node != holder.name && reports(s, node, group, problem.PromoteFailed, problem.DemoteFailed)
 	}
 	switch {
+	case v.HolderFailsCheck(): // that verdict doesn't deny a takeover
+	case w.servingNode(group).degraded[group]: // it has the VIP, and serves nobody
 	case w.excused(exception.FailedStartWorks, failed(successor)):
 	case w.excused(exception.FailedMemberFences, failed(previous) && v.Cause.Code == problem.FencePathBroken):
 	case w.excused(exception.UnprovedStandby, successor == before.Data.Standby && lacksProof(s, successor, group)):
