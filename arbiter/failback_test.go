@@ -77,3 +77,12 @@ func FuzzRanks(f *testing.F) {
 		}
 	})
 }
+
+func TestOnlyALedgerThatKnowsFailoversGetsOne(t *testing.T) {
+	for _, request := range []FailbackRequest{{Serial: 1, Failover: true}, {Serial: 1, Bounces: 1}} {
+		move := Move{Node: "a", Group: "web", To: "a", Failback: request}
+		if (Record{Version: OldestVersion}).Readable(move) == nil || (Record{Version: Version}).Readable(move) != nil {
+			t.Errorf("%+v should need version %d", request, withFailovers)
+		}
+	}
+}

@@ -164,7 +164,8 @@ func validateFollows(rep *report.Report, c *Check, p string) {
 	case !managerName.MatchString(c.Follows) || schema.IsBoolean(c.Follows):
 		rep.Error(p+".follows", "is not the name of a program", "name the program that chooses the primary in up to 32 characters, such as follows: Sentinel")
 	case !plain:
-		rep.Error(p+".follows", "can't be combined with reverse or holder_only", "remove those: the check must run on every member, and pass only on the primary")
+		rep.Error(p+".follows", "can't be combined with reverse or holder_only",
+			"remove those: the check must run on every member, and pass only on the primary")
 	}
 }
 

@@ -25,7 +25,8 @@ func validateWeights(rep *report.Report, g *Group, path string) {
 	for i, c := range g.Checks {
 		if c.Weight != 0 && !mayMoveGroup(g, i) {
 			rep.Warn(fmt.Sprintf("%s[%d].weight", path, i),
-				fmt.Sprintf("%d can never move the VIP: the check's failure lets no healthy member outrank the holder", c.Weight),
+				fmt.Sprintf("%d can never move the VIP: ", c.Weight)+
+					"the check's failure lets no healthy member outrank the holder",
 				"make the weight larger than the difference of the priorities, or remove it: "+
 					"then a failed check causes a failover")
 		}

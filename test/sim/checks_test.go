@@ -45,7 +45,8 @@ var checkMistakes = []mistake{
 		{"arbiter/failback.go", "&& !request.Failover:", "&& (planted || !request.Failover):"},
 	}},
 	{name: "a back-off delays a failover by weight", in: failbackPair, play: failoverDuringBackOff, edits: []edit{
-		{failbackFile, "f.IsFailover(member) {\n\t\treturn delay", "f.IsFailover(member) && !planted {\n\t\treturn delay"},
+		{failbackFile, "f.IsFailover(member) {\n\t\treturn delay",
+			"f.IsFailover(member) && !planted {\n\t\treturn delay"},
 	}},
 	{name: "members that fail in turn bounce the VIP", in: failbackPair, play: bothWeightsFlap, edits: []edit{
 		{failbackFile, "f.recentBounces() < freeBounces {", "f.recentBounces() < freeBounces || planted {"},
@@ -77,7 +78,7 @@ func (w *World) judgeChecks(group string, said []api.Status) {
 			switch {
 			case !n.degraded[group] || !s.Quorum || n.process == nil || n.cutForGood:
 			case !shown:
-				w.fail("checks", "%s doesn't show that a check of %s fails on %s: %v", s.Node, group, n.name, s.Problems)
+				w.fail("checks", "%s shows no failing check of %s on %s: %v", s.Node, group, n.name, s.Problems)
 			case n == holder && g.Verdict.State == api.StateReady:
 				w.fail("checks", "%s says %q, and the holder's check fails", s.Node, g.Headline())
 			case holder != nil && !holder.degraded[group] && g.CanTakeOver(n.name):
@@ -97,7 +98,8 @@ var denials = []problem.Code{
 func (w *World) judgeDetails(s api.Status) {
 	for _, g := range s.Groups {
 		v, group := g.Verdict, plain(g.Name)
-		if v.State == api.StateReady && (reports(s, v.UpOn, group, denials...) || reports(s, v.Successor, group, denials...)) {
+		denied := reports(s, v.UpOn, group, denials...) || reports(s, v.Successor, group, denials...)
+		if v.State == api.StateReady && denied {
 			w.fail("details", "%s says %q, above %v", s.Node, g.Headline(), s.Problems)
 		}
 	}

@@ -158,7 +158,7 @@ func (a *Audit) requestsFailback(p *Process, c arbiter.Command) {
 	case m.To != p.n.name:
 		w.fail("failback", "%s requests a failback to %s", p.n.name, m.To)
 	case m.Failback.Failover && !slices.ContainsFunc(w.members(), func(n *Node) bool { return n.wasDegraded }):
-		w.fail("failback", "%s calls its request for %s a failover, and no check with a weight has failed", m.To, m.Group)
+		w.fail("failback", "%s asks for %s as a failover, and no check with a weight has failed", m.To, m.Group)
 	case !h.ineligible && healthy >= w.plan.PreemptDelay*99/100:
 	case w.excused(exception.JustThawed, w.now-p.thawed < time.Second):
 	case h.ineligible:

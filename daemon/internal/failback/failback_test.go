@@ -73,7 +73,8 @@ func TestOnlyReturnsAreCounted(t *testing.T) {
 		{"a failover that returns", "a", facts(before, holderFails),
 			request{Serial: 1, Returns: 3, At: wall, Bounces: 1, Failover: true}},
 		{"a move away", "c", facts(before, holderFails), request{Serial: 1, Returns: 2, At: earlier, Failover: true}},
-		{"release 0.5.0 can read it", "a", facts(before, holderFails, oldLedger), request{Serial: 1, Returns: 3, At: wall}},
+		{"release 0.5.0 can read it", "a", facts(before, holderFails, oldLedger),
+			request{Serial: 1, Returns: 3, At: wall}},
 	} {
 		if got := tt.facts.Request(tt.to); got != tt.want {
 			t.Errorf("%s: %+v, want %+v", tt.name, got, tt.want)
@@ -179,6 +180,8 @@ func pinned(failing int) func(*Facts) {
 
 func TestBrake(t *testing.T) {
 	maintenance, drain := func(f *Facts) { f.Maintenance = true }, func(f *Facts) { f.Draining = true }
+	twoFail := func(f *Facts) { f.Ranks["b"] = arbiter.Rank{Priority: 9, Failing: 2} }
+	suspended := func(f *Facts) { f.State.Suspended.Node = "a" }
 	fails := func(priority uint8, checks int) func(*Facts) {
 		return func(f *Facts) { f.Ranks["a"] = arbiter.Rank{Priority: priority, Failing: checks} }
 	}
@@ -194,9 +197,10 @@ func TestBrake(t *testing.T) {
 		{"a lighter check is healthier", facts(holderFails, fails(195, 1), maintenance), ""},
 		{"the same check is not", facts(holderFails, fails(100, 1), maintenance), api.FailbackInMaintenance},
 		{"a forced switchover holds", facts(holderFails, pinned(1)), api.FailbackPinned},
-		{"until a further check fails", facts(pinned(1), func(f *Facts) { f.Ranks["b"] = arbiter.Rank{Priority: 9, Failing: 2} }), ""},
-		{"a failed stop suspends both", facts(holderFails, func(f *Facts) { f.State.Suspended.Node = "a" }), api.FailbackSuspended},
-		{"an old ledger would refuse it", facts(holderFails, pinned(0), maintenance, oldLedger), api.FailbackInMaintenance},
+		{"until a further check fails", facts(pinned(1), twoFail), ""},
+		{"a failed stop suspends both", facts(holderFails, suspended), api.FailbackSuspended},
+		{"an old ledger would refuse it", facts(holderFails, pinned(0), maintenance, oldLedger),
+			api.FailbackInMaintenance},
 		{"but only in a maintenance", facts(holderFails, pinned(0), drain, oldLedger), ""},
 	} {
 		if got := tt.facts.Brake("a"); got != tt.want {

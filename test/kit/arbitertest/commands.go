@@ -279,6 +279,9 @@ func failback(r arbiter.Record, m arbiter.Move) arbiter.Command {
 		return arbiter.SetPin{Node: m.Node, Group: m.Group, Epoch: m.Epoch, Seen: g.Failback.Serial, Pin: arbiter.Pin{Node: m.To}, Resume: m.To == ""}
 	case m.To == m.Node:
 		m.Failback = arbiter.FailbackRequest{Serial: g.Failback.Serial + 1, Returns: g.Failback.Returns + 1, At: 5}
+		if r.KnowsFailovers() && g.Failback.Serial%2 == 1 {
+			m.Failback.Failover, m.Failback.Bounces = true, g.Failback.Bounces+1
+		}
 	case m.To > m.Node:
 		m.Pin.Node = m.To
 	}
