@@ -105,6 +105,7 @@ type Probe interface {
 	// costly parts only after a start or a change. Check sets [dbstate.State.Started] for it.
 	// The clients are the primary's, in a stable order. Whatever would refuse one of them here is a
 	// finding whose Needs is the same on every member, so that the primary's own cancels it.
+	// Where that can't compare two servers' rules, the primary sets each [dbstate.Client.Terms].
 	Rehearse(ctx context.Context, clients []dbstate.Client) ([]dbstate.Finding, error)
 }
 

@@ -24,6 +24,8 @@ type List struct {
 	// Lacks has the [dbstate.Finding.Needs] of that rehearsal. They come with the clients, because the
 	// primary's report in the ledger may arrive later.
 	Lacks []string `json:"lacks,omitempty"`
+	// Terms has the [dbstate.Client.Terms] of each client from that rehearsal.
+	Terms []string `json:"terms,omitempty"`
 	// Members has the addresses of the members' interfaces, from which solevip's own probes come.
 	Members []netip.Addr `json:"members,omitempty"`
 }

@@ -73,7 +73,7 @@ type Tracker struct {
 func NewTracker(now time.Duration, entries []netip.Addr, inherited []dbstate.Client) *Tracker {
 	t := &Tracker{entries: entries, roster: roster{}, shown: map[uint16][]dbstate.ClientSession{}}
 	for _, c := range inherited {
-		if slices.Contains(entries, c.Local.Addr()) {
+		if c.RoutedByGroup, c.Terms = false, ""; slices.Contains(entries, c.Local.Addr()) {
 			t.roster.find(now, c).listUntil(now + memoryTime)
 		}
 	}

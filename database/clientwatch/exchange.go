@@ -34,7 +34,12 @@ func (w *Watcher) setTracking(tracks bool) {
 // Offer takes the result of a rehearsal of a list. Only now does a primary give that list to its
 // replicas, so they never judge a client for which it has no result.
 func (w *Watcher) Offer(l clients.List, found []dbstate.Finding) {
-	l.Lacks = nil
+	l.Lacks, l.Terms = nil, nil
+	if slices.ContainsFunc(l.Clients, func(c dbstate.Client) bool { return c.Terms != "" }) {
+		for _, c := range l.Clients {
+			l.Terms = append(l.Terms, c.Terms)
+		}
+	}
 	for _, f := range found {
 		if f.Needs != "" {
 			l.Lacks = append(l.Lacks, f.Needs)

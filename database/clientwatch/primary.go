@@ -23,7 +23,7 @@ const (
 func (w *Watcher) track(ctx context.Context, k Keeper, at Place) {
 	w.setTracking(true)
 	defer w.setTracking(false)
-	w.update(k, func(l *clients.List) { l.Lacks, l.Members = nil, addAddrs(l.Members, w.o.Own()) })
+	w.update(k, func(l *clients.List) { l.Lacks, l.Terms, l.Members = nil, nil, addAddrs(l.Members, w.o.Own()) })
 	sockets, err := w.o.Open()
 	if err != nil {
 		w.o.Log.Debug("the clients' connections can't be watched", "error", err)

@@ -105,6 +105,9 @@ func (w *Watcher) List() clients.List {
 	l.Clients = slices.Clone(l.Clients)
 	for i, c := range l.Clients {
 		l.Clients[i].RoutedByGroup = w.o.IsRouted != nil && w.o.IsRouted(c.Addr)
+		if i < len(l.Terms) {
+			l.Clients[i].Terms = l.Terms[i]
+		}
 	}
 	return l
 }

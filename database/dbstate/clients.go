@@ -14,6 +14,9 @@ type Client struct {
 	TLS      bool           `json:"tls,omitempty"`
 	// Name is the host name by which the primary knows Addr, or "".
 	Name string `json:"name,omitempty"`
+	// Terms say how the primary admits this client, in a form that only its driver reads. The primary's
+	// rehearsal may set them, and the replicas' rehearsals then get them. They hold no secret.
+	Terms string `json:"-"`
 	// RoutedByGroup says that a takeover on this node brings a route or a rule for Addr with it.
 	RoutedByGroup bool `json:"-"`
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/limits"
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
+	"github.com/solevip/solevip/database/postgresql/internal/serverlog"
 	"github.com/solevip/solevip/database/postgresql/internal/slots"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 )
@@ -43,10 +44,13 @@ func (r *role) Promote(ctx context.Context, wait bool) error {
 		r.pg.o.Log.Warn("no replication slot for the previous primary; it may need a rebuild", "err", err)
 	}
 	failpoint.Reach("postgresql.promote.configured")
+	log := serverlog.MarkEnd(r.pg.data(), r.pg.postmaster().ID)
 	if err := c.promote(ctx); err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 		defer cancel()
-		return errors.Join(fmt.Errorf("the promotion did not finish, so the server was killed: %w", err), r.process.Kill(ctx))
+		killed := r.process.Kill(ctx)
+		err = fmt.Errorf("the promotion did not finish, so the server was killed: %w", log.Explain(err))
+		return errors.Join(err, killed)
 	}
 	failpoint.Reach("postgresql.promote.promoted")
 	if err := errors.Join(fill(), c.resumeArchive(ctx)); err != nil {

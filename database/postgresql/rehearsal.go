@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"maps"
 	"os"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -17,7 +16,10 @@ import (
 
 	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/rehearsal"
+	"github.com/solevip/solevip/database/postgresql/internal/clientauth"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
+	"github.com/solevip/solevip/database/postgresql/internal/dbsearch"
+	"github.com/solevip/solevip/database/postgresql/internal/endcommand"
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/internal/problem"
@@ -29,29 +31,31 @@ type rehearser struct {
 	pg    *instance
 	conns *connections
 
-	configuration, libraries rehearsal.Survey
-	lacking                  map[string][]pgsql.Row // the missing libraries of each database
-	next                     int                    // the database to search next
+	configuration, endCommand rehearsal.Survey
+	databases                 dbsearch.Search
+	rules                     clientauth.Checker
 }
 
-// CREATE EXTENSION is replayed without its library, and nothing shows that cheaply. So the databases
-// are searched regularly, and less often on the primary, where that statement would fail.
-const librariesEvery, primaryLibrariesEvery = 14 * time.Second, time.Minute
+func newRehearser(pg *instance, conns *connections) *rehearser {
+	r := &rehearser{pg: pg, conns: conns}
+	r.rules = clientauth.Checker{Data: pg.data(), Server: conns.checks, Login: r.logInToPostgres}
+	return r
+}
+
+// endCommandEvery is how often the programs of a recovery_end_command are looked up.
+const endCommandEvery = 14 * time.Second
 
 const overviewQuery = `SELECT pg_is_in_recovery() AS standby, concat(pg_postmaster_start_time(), pg_conf_load_time(), rolsuper) AS basis
 	FROM pg_roles WHERE rolname = current_user;
-SELECT oid, spcname AS name FROM pg_tablespace WHERE oid >= 16384;
-SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate ORDER BY 1`
+SELECT oid, spcname AS name FROM pg_tablespace WHERE oid >= 16384`
 
-func (r *rehearser) Rehearse(ctx context.Context, _ []dbstate.Client) ([]dbstate.Finding, error) {
-	all, err := r.query(ctx, overviewQuery)
+func (r *rehearser) Rehearse(ctx context.Context, clients []dbstate.Client) ([]dbstate.Finding, error) {
+	all, err := r.conns.checks.All(ctx, overviewQuery)
 	if err != nil || len(all[0]) == 0 {
 		return nil, cmp.Or(err, errors.New("solevip's role no longer exists"))
 	}
-	server, every := all[0][0], primaryLibrariesEvery
-	if server["standby"] == "t" {
-		every = librariesEvery
-	}
+	server := all[0][0]
+	standby := server["standby"] == "t"
 	// ALTER SYSTEM opens both files for writing. A promotion replaces the note, and removes the signal.
 	found := rehearsal.Files(r.pg.o.Data, []string{datadir.SettingsFile, datadir.SettingsFile + ".tmp"}, datadir.NoteFile, datadir.StandbyFile)
 	for _, space := range all[1] { // its disk may not be mounted
@@ -62,12 +66,26 @@ func (r *rehearser) Rehearse(ctx context.Context, _ []dbstate.Client) ([]dbstate
 				"the files of the tablespace "+space["name"]+" can't be read in "+dir, "mount its disk, and restart the server; or rebuild that replica"))
 		}
 	}
-	steps, err1 := r.configuration.Get(server["basis"], rehearsal.Rarely, func() ([]dbstate.Finding, error) { return r.configure(ctx) })
-	if err1 == nil && len(steps) == 0 { // a role that may not ALTER SYSTEM may not read the files either
-		steps, err1 = r.findObstacles(ctx)
+	steps, err := r.configuration.Get(server["basis"], rehearsal.Rarely, func() ([]dbstate.Finding, error) {
+		return r.configure(ctx)
+	})
+	if err != nil || len(steps) > 0 { // a role that may not ALTER SYSTEM may not read the files either
+		return slices.Concat(steps, found), err
 	}
-	missing, err2 := r.libraries.Get(fmt.Sprint(r.pg.postmaster()), every, func() ([]dbstate.Finding, error) { return r.findLibraries(ctx, all[2]), ctx.Err() })
-	return slices.Concat(steps, found, missing), cmp.Or(err1, err2)
+	steps, err1 := r.findObstacles(ctx, standby)
+	refused, err2 := r.checkRules(ctx, standby, clients)
+	missing, err3 := r.databases.Run(ctx, dbsearch.Server{
+		Catalog: r.conns.checks, Login: r.logIn, Standby: standby,
+		Major: r.pg.data().Major(), Run: fmt.Sprint(r.pg.postmaster()),
+	}, clients)
+	return slices.Concat(steps, found, refused, missing, rehearsal.Routes(clients)), cmp.Or(err1, err2, err3)
+}
+
+func (r *rehearser) checkRules(ctx context.Context, standby bool, clients []dbstate.Client) ([]dbstate.Finding, error) {
+	if standby {
+		return r.rules.Check(ctx, clients)
+	}
+	return nil, r.rules.Describe(ctx, clients)
 }
 
 func isVersionDir(e fs.DirEntry) bool { return strings.HasPrefix(e.Name(), "PG_") }
@@ -110,8 +128,12 @@ SELECT DISTINCT ON (1) lower(name) AS name, sourcefile AS file, setting ~* '^(on
 	WHERE lower(name) = 'allow_alter_system' OR lower(name) = 'default_transaction_read_only' AND sourcefile NOT LIKE '%.auto.conf'
 	ORDER BY 1, seqno DESC`
 
-func (r *rehearser) findObstacles(ctx context.Context) (found []dbstate.Finding, _ error) {
-	all, err := r.query(ctx, obstaclesQuery)
+func (r *rehearser) findObstacles(ctx context.Context, standby bool) (found []dbstate.Finding, _ error) {
+	query := obstaclesQuery
+	if standby {
+		query += "; " + endcommand.Query
+	}
+	all, err := r.conns.checks.All(ctx, query)
 	if err != nil {
 		return nil, err
 	}
@@ -131,62 +153,47 @@ func (r *rehearser) findObstacles(ctx context.Context) (found []dbstate.Finding,
 				name+" is on in "+row["file"]+", so clients can't write after a promotion", "remove that line, and reload the server"))
 		}
 	}
-	return found, nil
+	if !standby || all[3][0]["command"] == "" {
+		return found, nil
+	}
+	steps, err := r.checkEndCommand(ctx, all[3][0]["command"])
+	return append(found, steps...), err
 }
 
-func (r *rehearser) query(ctx context.Context, queries string) (all [][]pgsql.Row, err error) {
-	err = r.conns.using(ctx, r.conns.checks, func(c *session) error {
-		all, err = c.All(ctx, queries)
-		return err
+// checkEndCommand has a session of its own, because a program's directory may hang.
+func (r *rehearser) checkEndCommand(ctx context.Context, command string) ([]dbstate.Finding, error) {
+	return r.endCommand.Get(command, endCommandEvery, func() ([]dbstate.Finding, error) {
+		c, err := r.logInToPostgres(ctx)
+		if err != nil {
+			return nil, err
+		}
+		defer c.Drop()
+		return endcommand.Check(ctx, c, command, r.pg.data().Major())
 	})
-	return all, err
 }
 
 func (r *rehearser) makeSuperuser() string {
 	return "on the primary: ALTER ROLE " + pgsql.Ident(r.pg.o.User) + " SUPERUSER"
 }
 
-// librariesQuery lists the missing libraries of the functions that were added to a database. It loads
-// none, because a library's own code could crash the server.
-const librariesQuery = `SET lock_timeout = 1; SELECT DISTINCT path FROM pg_proc, (SELECT setting AS dir FROM pg_config WHERE name = 'PKGLIBDIR') AS lib,
-	LATERAL (SELECT CASE WHEN probin LIKE '%/%' THEN replace(probin, '$libdir', dir)
-		WHEN current_setting('dynamic_library_path') = '$libdir' THEN dir || '/' || probin END AS path) AS file
-	WHERE oid >= 16384 AND path LIKE '/%' AND (pg_stat_file(path, true)).size IS NULL AND (pg_stat_file(path || '.so', true)).size IS NULL ORDER BY 1`
-
-// findLibraries goes on where it ran out of time. A database that is locked, or refuses the login,
-// keeps its last result.
-func (r *rehearser) findLibraries(ctx context.Context, databases []pgsql.Row) (found []dbstate.Finding) {
-	ctx, cancel := context.WithTimeout(ctx, rehearsal.SurveyTime)
-	defer cancel()
-	lacking := map[string][]pgsql.Row{}
-	for _, db := range databases {
-		lacking[db["datname"]] = r.lacking[db["datname"]]
-	}
-	for i := 0; i < len(databases) && ctx.Err() == nil; i, r.next = i+1, r.next+1 {
-		name := databases[r.next%len(databases)]["datname"]
-		if c, err := r.pg.endpoint().Dial(ctx, name, r.withoutTriggers); err == nil {
-			if all, err := c.All(ctx, librariesQuery); err == nil {
-				lacking[name] = all[len(all)-1]
-			}
-			c.Drop()
-		}
-	}
-	r.lacking = lacking
-	for _, db := range databases {
-		for _, row := range lacking[db["datname"]] {
-			found = append(found, rehearsal.Lacks(problem.DataUnreadable, "library "+path.Base(row["path"]),
-				"functions in the database "+db["datname"]+" need the library "+row["path"]+", which is missing",
-				"install the extension's package on that node"))
-		}
-	}
-	return found
+func (r *rehearser) logInToPostgres(ctx context.Context) (*pgsql.Session, error) {
+	return r.logIn(ctx, "postgres", nil)
 }
 
-// withoutTriggers logs in without firing the login triggers of version 17 and later, which may write.
-func (r *rehearser) withoutTriggers(ctx context.Context, config *pgconn.Config) (*kept.Conn, error) {
-	if r.pg.data().Major() >= 17 {
-		config.RuntimeParams = maps.Clone(config.RuntimeParams)
-		config.RuntimeParams["event_triggers"] = "off"
-	}
-	return kept.Ordinary(ctx, config)
+// logIn opens a session that logs nothing, and overrides the database's settings that could end it.
+// It fires no login trigger, since those may write.
+func (r *rehearser) logIn(ctx context.Context, name string, settings map[string]string) (*pgsql.Session, error) {
+	return r.pg.endpoint().Dial(ctx, name, func(ctx context.Context, config *pgconn.Config) (*kept.Conn, error) {
+		all := map[string]string{"log_min_messages": "panic", "exit_on_error": "off", "jit": "off"}
+		if r.pg.data().Major() >= 14 {
+			all["idle_session_timeout"] = "0"
+		}
+		if r.pg.data().Major() >= 17 {
+			all["event_triggers"], all["transaction_timeout"] = "off", "0"
+		}
+		maps.Copy(all, config.RuntimeParams)
+		maps.Copy(all, settings)
+		config.RuntimeParams = all
+		return kept.Ordinary(ctx, config)
+	})
 }

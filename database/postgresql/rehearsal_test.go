@@ -8,6 +8,7 @@ import (
 	"github.com/solevip/solevip/database/internal/drivertest"
 	"github.com/solevip/solevip/database/internal/rehearsal"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/dbsearch"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/kit/tier"
 )
@@ -15,7 +16,7 @@ import (
 func TestARehearsalFindsWhatAPromotionWouldMeet(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t)
-	again := func() { b.rehearser.configuration, b.rehearser.libraries = rehearsal.Survey{}, rehearsal.Survey{} }
+	again := func() { b.rehearser.configuration, b.rehearser.databases = rehearsal.Survey{}, dbsearch.Search{} }
 	file := b.dir + "/data/postgresql.auto.conf"
 	before, err := os.Stat(file)
 	must(t, err)
@@ -57,7 +58,7 @@ func TestARehearsalFindsWhatAPromotionWouldMeet(t *testing.T) {
 		must(t, c.Do(a.ctx(), "CREATE TABLE public.logins ()",
 			"CREATE FUNCTION public.note() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO public.logins DEFAULT VALUES; END'",
 			"CREATE EVENT TRIGGER note ON login EXECUTE FUNCTION public.note()"))
-		a.rehearser.libraries = rehearsal.Survey{}
+		a.rehearser.databases = dbsearch.Search{}
 		drivertest.Passes(t, a)
 		if row, err := c.Row(a.ctx(), "SELECT 1 AS fired FROM public.logins"); row != nil || err != nil {
 			t.Errorf("the rehearsal has fired a login trigger: %v", err)

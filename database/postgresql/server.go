@@ -93,7 +93,7 @@ func assemble(pg *instance) *Server {
 	account := &account{pg: pg, conns: conns, accounts: store}
 	tls := &encryption{pg: pg, conns: conns, accounts: store, reads: reads}
 
-	s := &Server{pg: pg, conns: conns, rehearser: &rehearser{pg: pg, conns: conns}}
+	s := &Server{pg: pg, conns: conns, rehearser: newRehearser(pg, conns)}
 	s.probe = &probe{pg: pg, conns: conns, lifecycle: lifecycle, replicas: replicas, archive: archive, logical: logical, account: account, reads: reads}
 	s.probe.logins.Server, s.probe.logins.Login = pg.kernel(), s.probe.tryLogin
 	s.process = &process{pg: pg, conns: conns, lifecycle: lifecycle}

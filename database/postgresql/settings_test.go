@@ -155,9 +155,8 @@ func TestWhatClientsWouldMissIsReported(t *testing.T) {
 	if i := slices.IndexFunc(all, func(s database.Setting) bool { return s.Pending }); i >= 0 {
 		t.Errorf("no restart would change %+v", all[i])
 	}
-	n.do("UPDATE pg_database SET datctype = 'no_such' WHERE datname = 'template1'")
 	for name, want := range map[string]string{
-		"search_path": "shop,public", settings.AuthorityName: "on", settings.LocalesName: "no_such",
+		"search_path": "shop,public", settings.AuthorityName: "on",
 	} {
 		if got := n.setting(name).Value; got != want {
 			t.Errorf("%s is %q, want %q", name, got, want)

@@ -15,9 +15,9 @@ import (
 // routeFaults describes the errors of a route lookup. Any other error says nothing about the route.
 var routeFaults = map[unix.Errno]string{
 	unix.ENETUNREACH:  "there is no route to it",
-	unix.EHOSTUNREACH: `its route has the type "unreachable"`,
-	unix.EINVAL:       `its route has the type "blackhole"`,
-	unix.EACCES:       `its route has the type "prohibit"`,
+	unix.EHOSTUNREACH: `the route has the type "unreachable"`,
+	unix.EINVAL:       `the route has the type "blackhole"`,
+	unix.EACCES:       `the route has the type "prohibit"`,
 }
 
 // Routes returns a finding for each client address to which this node could not send an answer. It

@@ -28,6 +28,7 @@ var parameters = map[string]string{
 	"application_name": "solevip", "search_path": "pg_catalog", "standard_conforming_strings": "on", "statement_timeout": "0",
 	"idle_in_transaction_session_timeout": "0", "lock_timeout": "1000", "default_transaction_read_only": "off",
 	"client_min_messages": "error", "default_transaction_isolation": "read committed",
+	"role": "none", // a database's own role would take the superuser's rights away
 	// This turns conversion off. Names of databases and roles may be in any encoding, and must go back as they came.
 	"client_encoding": "SQL_ASCII",
 }

@@ -27,6 +27,25 @@ func (p *Pool) Take(ctx context.Context) (*Session, error) {
 	return &Session{conn, p.server.Socket()}, nil
 }
 
+// All is [Session.All] over a session that it takes only for that long.
+func (p *Pool) All(ctx context.Context, queries string) ([][]Row, error) {
+	c, err := p.Take(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	return c.All(ctx, queries)
+}
+
+// Rows is [Session.Rows], like [Pool.All].
+func (p *Pool) Rows(ctx context.Context, query string) ([]Row, error) {
+	all, err := p.All(ctx, query)
+	if len(all) == 0 {
+		return nil, err
+	}
+	return all[0], nil
+}
+
 // Idle returns the kept session without testing it, or nil if none is ready.
 func (p *Pool) Idle() *Session {
 	if conn := p.conns.Idle(); conn != nil {

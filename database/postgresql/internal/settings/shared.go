@@ -1,7 +1,6 @@
 package settings
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,12 +34,9 @@ var initial = map[string]string{"wal_keep_size": "1GB", "wal_receiver_timeout": 
 // quotedList matches the settings in which ALTER SYSTEM quotes each element.
 var quotedList = regexp.MustCompile(`^(search_path|temp_tablespaces|\w+_libraries)$`)
 
-// These names stand for derived facts. The files and addresses behind them differ from node to
-// node, so the parameters themselves can't be compared.
-const (
-	AuthorityName = "the check of clients' certificates"
-	LocalesName   = "the list of missing locales"
-)
+// AuthorityName stands for a derived fact. The file behind it differs from node to node, so the
+// parameter itself can't be compared.
+const AuthorityName = "the check of clients' certificates"
 
 // hidden is true where this session's own value hides the server's.
 const hidden = `source IN ('global', 'database', 'user', 'database user', 'client', 'session')`
@@ -89,9 +85,8 @@ func Read(ctx context.Context, c pgsql.Querier, files access.Rules, programs *in
 		out = append(out, database.Setting{Name: name, Value: value, Explicit: true})
 	}
 	programs.RememberConfigFile(values["config_file"])
-	locales, err1 := missingLocales(ctx, c)
-	rules, err2 := files.Read(ctx, c, values["hba_file"], values["ident_file"])
-	return slices.Concat(out, []database.Setting{locales}, rules), cmp.Or(err1, err2)
+	rules, err := files.Read(ctx, c, values["hba_file"], values["ident_file"])
+	return append(out, rules...), err
 }
 
 // fromRow converts a row of pg_settings, given the values in force and those in the files.
@@ -144,29 +139,10 @@ func LacksLocale(err error) bool {
 	return ok && e.Routine == "CheckMyDatabase" && e.Code == "XX000"
 }
 
-// errBadValue is the SQLSTATE invalid_parameter_value.
-const errBadValue = "22023"
-
-// missingLocales lists the locales that the databases need and this node lacks. A standby
-// replicates such a database without complaint.
-func missingLocales(ctx context.Context, c pgsql.Querier) (database.Setting, error) {
-	needed, err := c.Rows(ctx, "SELECT DISTINCT unnest(ARRAY[datcollate, datctype]) AS name FROM pg_database WHERE datallowconn ORDER BY 1")
-	var missing []string
-	for _, r := range needed {
-		if _, refused := c.Rows(ctx, "SELECT set_config('lc_time', "+pgsql.Quote(r["name"])+", true)"); pgsql.HasCode(refused, errBadValue) {
-			missing = append(missing, r["name"])
-		} else {
-			err = cmp.Or(err, refused)
-		}
-	}
-	return database.Setting{Name: LocalesName, Value: strings.Join(missing, ", ")}, err
-}
-
 // manual are the settings that the members should share, and that an operator must change.
 var manual = map[string]string{
 	"ssl":         "TLS needs this server's own key and certificate; set ssl, ssl_cert_file and ssl_key_file yourself",
 	AuthorityName: "set ssl_ca_file yourself, or clients can't log in with certificates",
-	LocalesName:   "clients can't connect to a database whose locale is missing; install it, and restart the server",
 }
 
 var (

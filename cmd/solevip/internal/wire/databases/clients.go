@@ -48,6 +48,8 @@ func newClientWatcher(env *startup.Env, g config.Group, peers func() *transfer.S
 func bringsRoute(g config.Group, to netip.Addr) bool {
 	return slices.ContainsFunc(g.Instances, func(in config.Instance) bool {
 		leadsThere := func(r config.Route) bool { return r.Type == config.PlainRoute && r.To.Contains(to) }
-		return len(in.Rules) > 0 || slices.ContainsFunc(in.Routes, leadsThere)
+		sharesNetwork := func(a config.Address) bool { return a.KeepPrefix && a.Prefix.Contains(to) }
+		return len(in.Rules) > 0 || slices.ContainsFunc(in.Routes, leadsThere) ||
+			slices.ContainsFunc(in.All(), sharesNetwork)
 	})
 }
