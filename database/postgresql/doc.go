@@ -20,5 +20,5 @@
 // [Server] embeds six parts: probe, process, role, replication, seeder and installer. They
 // build on the packages below internal: pgsql has the sessions, replstate and standbys the server's
 // state, datadir and autoconf its files, install its programs, and wal, localwal and waldump
-// its WAL.
+// its WAL. The rehearsal uses clientauth, dbsearch and endcommand.
 package postgresql
