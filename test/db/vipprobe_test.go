@@ -85,7 +85,7 @@ func firewallClosesTheVIP(b *bed, primary, standby string) {
 	for node, want := range map[string]string{
 		primary: "a rule against the database's TCP port", standby: "can't be reached for replication",
 	} {
-		if out, _ := b.ask(node, "doctor"); !strings.Contains(out, want) {
+		if out, _ := b.ask(node, "doctor", "-c", b.ConfigFile(), "--node", node); !strings.Contains(out, want) {
 			b.t.Errorf("doctor on %s doesn't say %q:\n%s", node, want, out)
 		}
 	}
@@ -121,9 +121,11 @@ func standbyLacksTheVIP(b *bed, primary, standby string) {
 
 	b.succeeds(primary, "switchover", group, "--to", standby, "--force")
 	b.awaitCause(api.StateDown, problem.DatabaseNotListening, standby)
-	untouched := b.untouched(standby)
+	pid, epoch := b.serverPID(standby), b.epoch(standby)
 	time.Sleep(2 * vipprobe.Every)
-	untouched("for its missing listener")
+	if b.sameEpoch(standby, epoch); b.serverPID(standby) != pid {
+		b.t.Error("the server was restarted for its missing listener")
+	}
 	b.switchover(primary)
 	b.restartWith(standby, setting("0.0.0.0"))
 	b.needsNobody()

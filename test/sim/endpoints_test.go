@@ -78,6 +78,7 @@ func (e *endpoint) probe(p *Process, s api.Status) {
 	if p.prober == nil {
 		p.prober = vipprobe.New([]vipprobe.Group{e.group}, e.memory[n])
 	}
+	reported := len(p.prober.Problems())
 	for _, t := range p.prober.Due(w.now, s) {
 		var result dbstate.Greeting
 		if holder := w.servingNode(t.Group); holder == nil || e.deaf[holder] || e.shut[n] {
@@ -86,7 +87,7 @@ func (e *endpoint) probe(p *Process, s api.Status) {
 		p.prober.Record(w.now, t, result)
 	}
 	found := p.prober.Problems()
-	if len(found) > 0 && !e.shut[n] && !e.deaf[w.servingNode(e.group.Name)] {
+	if len(found) > reported && !e.shut[n] && !e.deaf[w.servingNode(e.group.Name)] {
 		w.fail("verdict", "%s raises a false alarm: %v", n.name, found)
 	}
 	if e.deaf[n] {
@@ -102,7 +103,7 @@ func (e *endpoint) probe(p *Process, s api.Status) {
 // verdict, and the probes must be reported only if they are its cause.
 func (e *endpoint) settlesAt(primary *Server, state api.State, cause problem.Code) {
 	w, group, shots := e.w, e.group.Name, e.w.audit.Shots
-	if w.undisturbed(primary, noticed); w.audit.Shots != shots {
+	if w.undisturbed(primary, 40*time.Second); w.audit.Shots != shots {
 		w.fail("G3", "a trouble at the VIP has cut a node's power")
 	}
 	for _, s := range w.statuses() {
@@ -115,9 +116,19 @@ func (e *endpoint) settlesAt(primary *Server, state api.State, cause problem.Cod
 	}
 }
 
+// readyPair starts a world without faults, and waits until its database has a standby.
+func (w *World) readyPair() (primary, standby *Server, ok bool) {
+	d := w.data[0]
+	if w.startCalm(); !w.awaits("there is a standby", func() bool { return d.record.Data.Standby != "" }) {
+		return nil, nil, false
+	}
+	w.runTo(w.now + 15*time.Second)
+	return d.named(d.record.Data.Primary), d.named(d.record.Data.Standby), w.Found == ""
+}
+
 func withEndpoint(play func(e *endpoint, primary, standby *Server)) func(*World) {
 	return func(w *World) {
-		if primary, standby, ok := w.proved(); ok {
+		if primary, standby, ok := w.readyPair(); ok {
 			play(w.probed(), primary, standby)
 		}
 	}
@@ -160,7 +171,7 @@ var (
 )
 
 func firewallAdmitsOnlyClients(w *World) {
-	if primary, _, ok := w.proved(); ok {
+	if primary, _, ok := w.readyPair(); ok {
 		w.probed(w.members()...).settlesAt(primary, api.StateReady, "")
 	}
 }

@@ -24,6 +24,7 @@ func TestServices(t *testing.T) {
 		do   func(*site)
 	}{
 		{"the item alone", (*site).testUnitPackage},
+		{"a database's stuck start", (*site).testStuckStart},
 		{"README", (*site).followREADME},
 		{"the sandboxes", (*site).checkSandboxes},
 		{"the arbiter's life", (*site).tendArbiter},

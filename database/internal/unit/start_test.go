@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/internal/host/sleep"
+	"github.com/solevip/solevip/internal/host/systemctl"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 func TestOnlyAStartThatAwaitsNothingIsReplaced(t *testing.T) {
@@ -43,5 +45,32 @@ func TestOnlyAStartThatAwaitsNothingIsReplaced(t *testing.T) {
 				t.Errorf("%s: %s: %v", name, got, err)
 			}
 		})
+	}
+}
+
+// The first start leaves no PID file. A stray process keeps systemd waiting for it, as its race does.
+func TestSystemdReplacesAStuckStart(t *testing.T) {
+	tier.Long(t)
+	if os.Getenv("SOLEVIP_DISPOSABLE_SYSTEMD") == "" {
+		tier.Skip(t, tier.Elsewhere, "test/systemd runs this on a machine of its lab")
+	}
+	const text = `[Service]
+Type=forking
+PIDFile=/run/stuck.pid
+TimeoutStartSec=0
+ExecStart=/bin/sh -c 'sleep infinity & [ ! -e /run/stuck.once ] || echo $$! >/run/stuck.pid; touch /run/stuck.once'
+ExecStartPost=/bin/true
+`
+	if err := os.WriteFile("/run/systemd/system/stuck.service", []byte(text), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	u := Named("stuck")
+	if _, err := systemctl.Run(ctx, "start", "--no-block", u.Name); err != nil {
+		t.Fatal(err)
+	}
+	if err := u.Start(ctx, func() bool { return true }); err != nil || u.Property(ctx, "ActiveState") != "active" {
+		t.Errorf("the unit is %s: %v", u.Property(t.Context(), "SubState"), err)
 	}
 }
