@@ -57,8 +57,16 @@ func (b *bed) refuseEverybody(node string) (awaitRestart func()) {
 	}
 	return func() {
 		b.t.Helper()
-		b.await("the server of "+node+" is restarted", func() bool { is := b.serverPID(node); return is != "" && is != pid })
+		b.awaitRestart(node, pid)
 	}
+}
+
+func (b *bed) awaitRestart(node, pid string) {
+	b.t.Helper()
+	b.await("the server of "+node+" is restarted", func() bool {
+		is := b.serverPID(node)
+		return is != "" && is != pid
+	})
 }
 
 // keepConnecting has a client try a node's own address every second, while one server process runs.
@@ -220,15 +228,16 @@ func applicationIsSpared(b *bed, primary, _ string) {
 		settings, err := os.ReadFile(path)
 		b.must(err)
 		b.mustDo(primary, "ALTER ROLE app SET session_preload_libraries = 'plpgsql'")
-		b.must(os.WriteFile(path, fmt.Appendf(nil, "%s\nsession_preload_libraries = 'no_such_library'\n", settings), 0o600))
+		broken := fmt.Appendf(nil, "%s\nsession_preload_libraries = 'no_such_library'\n", settings)
+		b.must(os.WriteFile(path, broken, 0o600))
 		b.signalServer(primary, syscall.SIGHUP)
 		b.tells(primary, "may refuse new clients")
 		staysUp()
 		b.must(os.WriteFile(path, settings, 0o600))
 		b.signalServer(primary, syscall.SIGHUP)
 	} else {
-		b.mustDo(primary, "CREATE FUNCTION shop.tenant() RETURNS INT DETERMINISTIC RETURN 7", "GRANT SUPER ON *.* TO app",
-			"SET GLOBAL init_connect = 'SET @tenant = tenant()'")
+		b.mustDo(primary, "CREATE FUNCTION shop.tenant() RETURNS INT DETERMINISTIC RETURN 7",
+			"GRANT SUPER ON *.* TO app", "SET GLOBAL init_connect = 'SET @tenant = tenant()'")
 		time.Sleep(10 * time.Second)
 		if out, _ := b.ask(primary, "status"); strings.Contains(out, "init_connect") {
 			b.t.Errorf("the statement works in the database shop, but: %s", out)

@@ -48,7 +48,8 @@ func (b *bed) connectionErrors(node string) string {
 	if err != nil { // MySQL
 		out = b.mustDo(node, strings.Replace(counters, "%s", "performance_schema", 1))
 	}
-	const blocking = "SELECT COALESCE(SUM(sum_connect_errors + count_handshake_errors), 0) FROM performance_schema.host_cache"
+	const blocking = "SELECT COALESCE(SUM(sum_connect_errors + count_handshake_errors), 0) " +
+		"FROM performance_schema.host_cache"
 	return string(log) + out + " host_cache=" + b.mustDo(node, blocking)
 }
 
@@ -64,7 +65,8 @@ func probesLeaveNoTrace(b *bed, primary, standby string) {
 		return err == nil && strings.Contains(string(out), "packets 3 ")
 	})
 	if after := b.connectionErrors(primary); after != before {
-		b.t.Errorf("the probes have changed\n%s\ninto\n%s", before[max(0, len(before)-600):], after[max(0, len(before)-600):])
+		from := max(0, min(len(before), len(after))-600)
+		b.t.Errorf("the probes have changed\n%s\ninto\n%s", before[from:], after[from:])
 	}
 	b.shell(primary, "nft delete table ip test")
 
@@ -105,7 +107,7 @@ func (b *bed) restartWith(node, line string) {
 	b.must(err)
 	b.must(os.WriteFile(path, append(text, "\n"+line+"\n"...), 0o600))
 	b.signalServer(node, stop)
-	b.await("the server of "+node+" is restarted", func() bool { is := b.serverPID(node); return is != "" && is != pid })
+	b.awaitRestart(node, pid)
 }
 
 func standbyLacksTheVIP(b *bed, primary, standby string) {

@@ -50,9 +50,11 @@ type endpoint struct {
 func (w *World) probed(shut ...*Node) *endpoint {
 	name := w.data[0].group
 	e := &endpoint{w: w, deaf: map[*Node]bool{}, shut: map[*Node]bool{}, memory: map[*Node]answered{}}
-	e.group = vipprobe.Group{Name: name, Database: name, VIPs: []netip.AddrPort{netip.MustParseAddrPort("10.0.1.1:3306")}}
+	vip := netip.MustParseAddrPort("10.0.1.1:3306")
+	e.group = vipprobe.Group{Name: name, Database: name, VIPs: []netip.AddrPort{vip}}
 	for _, n := range w.members() {
-		e.group.Servers = append(e.group.Servers, dbstate.Peer{Node: n.name, Address: netip.AddrPortFrom(n.address, port)})
+		server := dbstate.Peer{Node: n.name, Address: netip.AddrPortFrom(n.address, port)}
+		e.group.Servers = append(e.group.Servers, server)
 		e.memory[n], e.shut[n] = answered{}, slices.Contains(shut, n)
 	}
 	e.tick()

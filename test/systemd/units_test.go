@@ -21,8 +21,8 @@ func (s *site) buildTests(program, pkg string) {
 // testStuckStart runs the test of a database's unit that needs a real systemd.
 func (s *site) testStuckStart() {
 	s.buildTests("start.test", "database/internal/unit")
-	const settings = "SOLEVIP_DISPOSABLE_SYSTEMD=1 SOLEVIP_TIER=all"
-	if out := s.run(nspawn.Client, settings+" /mnt/start.test -test.v -test.run Systemd"); !strings.Contains(out, "--- PASS") {
+	const command = "SOLEVIP_DISPOSABLE_SYSTEMD=1 SOLEVIP_TIER=all /mnt/start.test -test.v -test.run Systemd"
+	if out := s.run(nspawn.Client, command); !strings.Contains(out, "--- PASS") {
 		s.t.Error(out)
 	}
 }

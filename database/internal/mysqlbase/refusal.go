@@ -120,7 +120,9 @@ func (h *Host) sampleLogins(ctx context.Context, c *sql.Conn) (s refusal.Sample,
 	s.At, s.Own = time.Now(), h.login.dials.Load()
 	counters, err1 := read(ctx, c, query)
 	sessions, err2 := read(ctx, c, "SHOW PROCESSLIST")
-	into := map[string]*int64{"Connections": &s.Connections, "Aborted_clients": &s.Aborted, "Aborted_connects": &s.Denied}
+	into := map[string]*int64{
+		"Connections": &s.Connections, "Aborted_clients": &s.Aborted, "Aborted_connects": &s.Denied,
+	}
 	for _, r := range counters {
 		*into[r["variable_name"]], _ = strconv.ParseInt(r["value"], 10, 64)
 	}

@@ -20,11 +20,11 @@ func TestOnlyAStartThatAwaitsNothingIsReplaced(t *testing.T) {
 		properties, verbs string
 		stopped           bool
 	}{
-		"it waits for a PID file":   {properties: stuck, verbs: "start restart"},
-		"a command runs":            {properties: strings.Replace(stuck, "lPID=0", "lPID=40", 1), verbs: "start"},
-		"the server recovers":       {properties: strings.Replace(stuck, "nPID=0", "nPID=40", 1), verbs: "start"},
-		"systemd restarts it later": {properties: strings.Replace(stuck, "start-post", "auto-restart", 1), verbs: "start"},
-		"an operator stops it":      {properties: stuck, verbs: "start", stopped: true},
+		"it waits for a PID file": {properties: stuck, verbs: "start restart"},
+		"a command runs":          {properties: strings.Replace(stuck, "lPID=0", "lPID=40", 1), verbs: "start"},
+		"the server recovers":     {properties: strings.Replace(stuck, "nPID=0", "nPID=40", 1), verbs: "start"},
+		"a restart is due":        {properties: strings.Replace(stuck, "start-post", "auto-restart", 1), verbs: "start"},
+		"an operator stops it":    {properties: stuck, verbs: "start", stopped: true},
 	} {
 		u := Unit{Name: "db.service", Notes: t.TempDir()}
 		if tt.stopped {

@@ -34,8 +34,8 @@ func (e *hostExam) locateServers(runDir string) (all []databaseServer) {
 		g.Database.Port, e.wants.Databases = at.Port, append(e.wants.Databases, at.Port)
 		members := databases.AccountOf(e.conf, e.node, g)
 		if driver, err := databases.Driver(g, at.Place, runDir, slog.New(slog.DiscardHandler), members); err == nil {
-			others := slices.DeleteFunc(slices.Clone(members.Members), func(m dbstate.Peer) bool { return m.Node == e.node })
-			all = append(all, databaseServer{driver, others})
+			isSelf := func(m dbstate.Peer) bool { return m.Node == e.node }
+			all = append(all, databaseServer{driver, slices.DeleteFunc(slices.Clone(members.Members), isSelf)})
 		}
 	}
 	return all

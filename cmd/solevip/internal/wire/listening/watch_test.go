@@ -59,7 +59,8 @@ func newNode(t *testing.T) node {
 		endpoints: []endpoint{{group: "orders", addresses: setOf(vipAddress), port: 3306}},
 	}
 	nstest.Check(t, s.file.write(exposure.Policy{Ports: []uint16{3306}, Cluster: setOf(own)}))
-	return node{t, files, NewWatcher(s, func(context.Context) bool { return files.inUse }, slog.New(slog.DiscardHandler))}
+	inUse := func(context.Context) bool { return files.inUse }
+	return node{t, files, NewWatcher(s, inUse, slog.New(slog.DiscardHandler))}
 }
 
 func (n node) start(address string) net.Listener {
