@@ -2,6 +2,7 @@ package postgresql
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -36,14 +37,19 @@ func (n *node) writeRules(rules string) {
 
 func (n *node) reloadFiles() { must(n.t, n.conns.reloading()(n.ctx())) }
 
-// admits logs in as a client, with the right password.
-func (n *node) admits(c dbstate.Client) bool {
+// configFor is for a login as a client, with the right password.
+func (n *node) configFor(c dbstate.Client) *pgconn.Config {
 	n.t.Helper()
 	config, err := pgconn.ParseConfig(fmt.Sprintf("host=127.0.0.1 port=%d user=%s dbname=%s password=%s sslmode=%s",
 		n.pg.o.Port, c.User, c.Database, rolePassword, map[bool]string{true: "require", false: "disable"}[c.TLS]))
 	must(n.t, err)
 	config.DialFunc = (&net.Dialer{LocalAddr: &net.TCPAddr{IP: c.Addr.AsSlice()}}).DialContext
-	conn, err := pgconn.ConnectConfig(n.ctx(), config)
+	return config
+}
+
+func (n *node) admits(c dbstate.Client) bool {
+	n.t.Helper()
+	conn, err := pgconn.ConnectConfig(n.ctx(), n.configFor(c))
 	if refused, is := errors.AsType[*pgconn.PgError](err); is && strings.HasPrefix(refused.Code, "28") {
 		return false
 	}
@@ -52,10 +58,10 @@ func (n *node) admits(c dbstate.Client) bool {
 	return true
 }
 
-func newClient(addr, user, database string, tls bool) dbstate.Client {
+func newClient(addr, user, database string, usesTLS bool) dbstate.Client {
 	return dbstate.Client{
 		Addr: netip.MustParseAddr(addr), Local: netip.MustParseAddrPort("127.0.0.1:5432"),
-		User: user, Database: database, TLS: tls,
+		User: user, Database: database, TLS: usesTLS,
 	}
 }
 
@@ -205,6 +211,25 @@ func TestAStandbyMustAdmitWhomThePrimaryAdmits(t *testing.T) {
 	expect("a new daemon finds that change", crm, "no line")
 	a.reloadFiles()
 	expect("that change is in force", crm, "")
+
+	a.writeRules(open)
+	a.reloadFiles()
+	b.writeRules(open)
+	b.do("ALTER SYSTEM SET ssl_min_protocol_version = 'TLSv1.3'")
+	b.reloadFiles()
+	for version, want := range map[uint16]string{tls.VersionTLS12: "uses TLSv1.2", tls.VersionTLS13: ""} {
+		config := a.configFor(crm)
+		config.TLSConfig.MaxVersion = version
+		conn, err := pgconn.ConnectConfig(a.ctx(), config)
+		must(t, err)
+		expect(tls.VersionName(version), crm, want)
+		must(t, conn.Close(a.ctx()))
+		const session = "SELECT pid FROM pg_stat_activity WHERE usename = 'crm'"
+		a.await("the session ends", func() bool { return a.get(session) == "" })
+		expect(tls.VersionName(version)+" between two sessions", crm, want)
+	}
+	b.do("ALTER SYSTEM RESET ssl_min_protocol_version")
+	b.reloadFiles()
 
 	a.writeRules(cert + "same")
 	a.reloadFiles()

@@ -31,6 +31,8 @@ type Checker struct {
 
 	loaded *files // the rules that a primary was last known to have in force
 	names  hostNames
+	// versions has each client's TLS version as last seen, because its sessions may be short.
+	versions map[account]string
 }
 
 // Describe sets the terms of each client, on the primary. They are those of the rules in force.
@@ -46,8 +48,12 @@ func (k *Checker) Describe(ctx context.Context, clients []dbstate.Client) error 
 	if err != nil {
 		return err
 	}
+	if err := k.readVersions(ctx, clients); err != nil {
+		return err
+	}
 	for i, o := range k.findOrigins(ctx, f.Rules, clients) {
 		t := f.at(o)
+		t.ClientTLS = k.versions[account{o.addr.String(), clients[i].User}]
 		if l, isNamed := known.findLogin(clients[i]); isNamed {
 			r, refused := known.match.judge(t, l)
 			r.Databases, r.Users = []string{"all"}, []string{"all"}
@@ -62,6 +68,28 @@ func (k *Checker) Describe(ctx context.Context, clients []dbstate.Client) error 
 		}
 	}
 	return known.err
+}
+
+type account struct{ addr, role string }
+
+const versionsQuery = `SELECT host(client_addr) AS addr, pg_get_userbyid(usesysid) AS role, min(sslversion) AS version
+	FROM pg_stat_get_activity(NULL) WHERE ssl GROUP BY 1, 2`
+
+func (k *Checker) readVersions(ctx context.Context, clients []dbstate.Client) error {
+	versions := map[account]string{}
+	for _, c := range clients {
+		if who := (account{c.Addr.String(), c.User}); c.TLS {
+			versions[who] = k.versions[who]
+		}
+	}
+	if k.versions = versions; len(versions) == 0 {
+		return nil
+	}
+	rows, err := k.Server.Rows(ctx, versionsQuery)
+	for _, r := range rows {
+		versions[account{r["addr"], r["role"]}] = r["version"]
+	}
+	return err
 }
 
 // findRulesInForce returns the files, unless they have changed since the server loaded them. It then

@@ -31,7 +31,8 @@ type files struct {
 }
 
 const settingsQuery = `SELECT current_setting('hba_file') AS hba, current_setting('ident_file') AS ident,
-	current_setting('ssl') AS ssl, current_setting('ssl_ca_file') AS authority`
+	current_setting('ssl') AS ssl, current_setting('ssl_ca_file') AS authority,
+	current_setting('ssl_min_protocol_version') AS least_tls`
 
 // rulesQuery leaves out the options that may be secrets, and the error, which may quote them. The
 // server has replaced each @file by its names.
@@ -57,7 +58,7 @@ func readFiles(ctx context.Context, c *pgsql.Pool, data datadir.Dir) (f files, _
 	if rows, err = c.Rows(ctx, rulesQuery); err != nil {
 		return f, err
 	}
-	f.TLS, f.paths = set["ssl"] == "on", []string{set["hba"]}
+	f.TLS, f.LeastTLS, f.paths = set["ssl"] == "on", set["least_tls"], []string{set["hba"]}
 	lines := map[string][]string{set["hba"]: strings.Split(string(text), "\n")}
 	var maps map[string][]mapping
 	for _, row := range rows {

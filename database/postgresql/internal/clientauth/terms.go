@@ -9,6 +9,9 @@ import (
 // terms are how a server admits the clients at one address.
 type terms struct {
 	TLS bool `json:"tls,omitempty"`
+	// LeastTLS is ssl_min_protocol_version, and ClientTLS the version that the client was seen to use.
+	LeastTLS  string `json:"-"`
+	ClientTLS string `json:"client_tls,omitempty"`
 	// Authorities has a checksum of each certificate in ssl_ca_file.
 	Authorities []string `json:"authorities,omitempty"`
 	Rules       []rule   `json:"rules,omitempty"`
@@ -68,6 +71,9 @@ func (m matcher) compare(here, primary terms, l login) refusal {
 	switch {
 	case refused != refusal{}:
 		return refused
+	case l.tls && primary.ClientTLS != "" && primary.ClientTLS < here.LeastTLS:
+		why := "the client uses " + primary.ClientTLS + ", and ssl_min_protocol_version is " + here.LeastTLS
+		return refusal{why, "give that server the primary's value"}
 	case own.proof() != "" && own.proof() != theirs.proof():
 		return refuse(fmt.Sprintf("has the method %s, where the primary has %s", own.Method, theirs.Method))
 	case own.Certificate && !theirs.Certificate:
