@@ -17,7 +17,9 @@ const (
 	loginAndRequest = 2
 	// probesPerSample is how many brief connections of a member may be solevip's own, at one entry.
 	probesPerSample = 2
-	// The pause after a search doubles between these limits, until one succeeds.
+	// For a client that is known to log in, eagerSearches need no pause. Otherwise the pause doubles
+	// between these limits. Both begin again when a search finds a new account.
+	eagerSearches                           = 15
 	shortestSearchPause, longestSearchPause = 2 * SampleEvery, 10 * time.Minute
 	// searchAgainAfter renews a caught account long before it is forgotten.
 	searchAgainAfter = memoryTime / 3
@@ -38,7 +40,9 @@ type briefState struct {
 	previous tally
 
 	unnamed                 []origin // of the last sample's brief connections without a known account
+	hasLoggedIn             bool     // one of them
 	searchedAt, searchPause time.Duration
+	searches                int // without a pause
 }
 
 // countBrief counts the connections that may have been a client's, by origin.
@@ -59,7 +63,7 @@ func (t *Tracker) judgeBrief(
 	now time.Duration, closed []Connection, sessions map[string]int64, census *dbstate.Census,
 ) (admitted []origin) {
 	b, counts := &t.brief, t.countBrief(closed)
-	if b.unnamed = nil; len(counts) > 0 {
+	if b.unnamed, b.hasLoggedIn = nil, false; len(counts) > 0 {
 		b.seenAt = now
 	}
 	before, previous := b.counters, b.previous
@@ -82,7 +86,7 @@ func (t *Tracker) judgeBrief(
 		}
 		isFresh := func(c dbstate.Client) bool { return isRecent(t.roster[c].caughtAt, now, searchAgainAfter) }
 		if !slices.ContainsFunc(caught[o], isFresh) {
-			b.unnamed = append(b.unnamed, o)
+			b.unnamed, b.hasLoggedIn = append(b.unnamed, o), b.hasLoggedIn || len(found) > 0
 		}
 	}
 	return admitted
@@ -113,7 +117,7 @@ func (t *Tracker) newTally(
 		case counts[c.origin()] > 0 && c.Segments >= loginAndRequest:
 			out.brief++
 		case isMember && c.Segments >= loginAndRequest:
-			out.logins[dbstate.Client{}]-- // a probe logs in
+			// A probe is no refusal. Where logins are counted, it makes none, or its account is left out.
 		default:
 			out.refusals-- // a port check counts as a refusal, and any other connection may have been one
 		}
@@ -159,6 +163,11 @@ func (a tally) findClients(o origin, countsLogins bool) (found []dbstate.Client)
 // pass them to [Tracker.Catch].
 func (t *Tracker) BeginSearch(now time.Duration) bool {
 	b := &t.brief
+	if b.hasLoggedIn && b.searches < eagerSearches {
+		b.searchedAt = now
+		b.searches++
+		return true
+	}
 	if len(b.unnamed) == 0 || isRecent(b.searchedAt, now, max(b.searchPause, shortestSearchPause)) {
 		return false
 	}

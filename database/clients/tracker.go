@@ -40,7 +40,10 @@ type Activity struct {
 }
 
 // Sources says whether some clients run on a member of the group, and whether some run elsewhere.
-type Sources struct{ Members, Others bool }
+type Sources struct {
+	Members bool `json:"members,omitempty"`
+	Others  bool `json:"others,omitempty"`
+}
 
 // Any reports whether there is a client at all.
 func (s Sources) Any() bool { return s.Members || s.Others }
@@ -60,6 +63,7 @@ type Tracker struct {
 	// Members are the addresses of the cluster's own nodes. The caller may change them.
 	Members []netip.Addr
 
+	beganAt  time.Duration
 	entries  []netip.Addr
 	roster   roster
 	sessions map[ends]*session
@@ -71,7 +75,7 @@ type Tracker struct {
 // NewTracker follows the clients at the entries: the group's VIPs, and its node port's private
 // addresses. The inherited clients stay listed for an hour, even if this server refuses them.
 func NewTracker(now time.Duration, entries []netip.Addr, inherited []dbstate.Client) *Tracker {
-	t := &Tracker{entries: entries, roster: roster{}, shown: map[uint16][]dbstate.ClientSession{}}
+	t := &Tracker{beganAt: now, entries: entries, roster: roster{}, shown: map[uint16][]dbstate.ClientSession{}}
 	for _, c := range inherited {
 		if c.RoutedByGroup, c.Terms = false, ""; slices.Contains(entries, c.Local.Addr()) {
 			t.roster.find(now, c).listUntil(now + memoryTime)
@@ -89,9 +93,11 @@ func (t *Tracker) isMember(a netip.Addr) bool {
 	return slices.Contains(t.Members, a) || slices.Contains(t.entries, a)
 }
 
-// NeedsCensus reports whether the server must be asked about a sample. On an idle primary it needn't.
+// NeedsCensus reports whether the server must be asked about a sample. On an idle primary it
+// needn't, except for the counters that the first clients are compared with.
 func (t *Tracker) NeedsCensus(now time.Duration, s Sample) bool {
-	return isRecent(t.brief.seenAt, now, memoryTime) || len(t.countBrief(t.unknown(s.Closed))) > 0 ||
+	return now-t.beganAt <= 2*ReturnTime || isRecent(t.brief.seenAt, now, memoryTime) ||
+		len(t.countBrief(t.unknown(s.Closed))) > 0 ||
 		slices.ContainsFunc(s.Open, func(c Connection) bool {
 			known := t.sessions[c.ends()]
 			return t.isAtEntry(c) && c.Segments > 0 && (known == nil || known.isAnonymous())
@@ -193,7 +199,7 @@ func (t *Tracker) recordSession(now time.Duration, s *session, isNew, isOpen boo
 	}
 	if isNew && !isOpen && !s.isAnonymous() {
 		if !isRecent(r.caughtAt, now, searchAgainAfter) {
-			t.brief.searchPause = 0
+			t.brief.searchPause, t.brief.searches = 0, 0
 		}
 		r.caughtAt = now
 	}

@@ -29,7 +29,7 @@ type site struct {
 }
 
 func newSite(inherited ...dbstate.Client) *site {
-	s := &site{now: time.Hour, Tracker: NewTracker(time.Hour, []netip.Addr{vip.Addr()}, inherited)}
+	s := &site{now: time.Hour, Tracker: NewTracker(time.Hour-time.Minute, []netip.Addr{vip.Addr()}, inherited)}
 	s.Members, s.census.Logins = []netip.Addr{ownAddress.Addr(), member}, map[dbstate.Client]int64{}
 	return s
 }
@@ -61,6 +61,11 @@ func (s *site) logOutAll() {
 func (s *site) visit(c dbstate.Client) {
 	s.sample.Closed = append(s.sample.Closed, s.connect(c, 4))
 	s.countLogin(c)
+}
+
+// probe is solevip's own, from another member. No counter has it.
+func (s *site) probe() {
+	s.sample.Closed = append(s.sample.Closed, s.connect(dbstate.Client{Addr: member, Local: vip}, 4))
 }
 
 func (s *site) refuse(c dbstate.Client, segments uint32) {
@@ -132,14 +137,14 @@ func TestARegularVisitorIsListedForAnHour(t *testing.T) {
 }
 
 func TestOthersAreNoClients(t *testing.T) {
-	direct, probe := shop, shop
-	direct.Local, probe.Addr = ownAddress, member
+	direct := shop
+	direct.Local = ownAddress
 	for name, each := range map[string]func(*site){
 		"a port check":                     func(s *site) { s.refuse(shop, 0) },
 		"a check that sends one segment":   func(s *site) { s.refuse(shop, 1) },
 		"a refused login":                  func(s *site) { s.refuse(shop, 6) },
-		"a refused login beside a probe":   func(s *site) { s.refuse(shop, 6); s.visit(probe) },
-		"a member's probe":                 func(s *site) { s.visit(probe) },
+		"a refused login beside a probe":   func(s *site) { s.refuse(shop, 6); s.probe() },
+		"a member's probe":                 (*site).probe,
 		"solevip's account":                func(s *site) { s.logIn(shop).Exempt = true },
 		"a session at the node's address":  func(s *site) { s.logIn(direct) },
 		"a request at the node's address":  func(s *site) { s.visit(direct) },
@@ -163,7 +168,7 @@ func TestOthersAreNoClients(t *testing.T) {
 
 func TestProbesAndPortChecksCostNoCensus(t *testing.T) {
 	s := newSite()
-	s.run(time.Minute, func() { s.refuse(shop, 0); s.visit(dbstate.Client{Addr: member, Local: vip}) })
+	s.run(time.Minute, func() { s.refuse(shop, 0); s.probe() })
 	if s.censuses > 0 || s.BeginSearch(s.now) {
 		t.Errorf("%d censuses, or a search", s.censuses)
 	}
@@ -181,12 +186,12 @@ func TestABriefClientGetsWhatTheCountersKnow(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newSite()
 			s.counts = row.counts
-			each := func() { s.visit(shop); s.refuse(dbstate.Client{Addr: app.Next(), Local: vip}, 0) }
+			each := func() { s.visit(shop); s.probe(); s.refuse(dbstate.Client{Addr: app.Next(), Local: vip}, 0) }
 			s.run(20*time.Second, each)
 			s.lists(t, row.want)
 
-			if !s.BeginSearch(s.now) || s.BeginSearch(s.now+time.Second) {
-				t.Error("there is not exactly one search")
+			if !s.BeginSearch(s.now) {
+				t.Error("there is no search")
 			}
 			s.logIn(shop)
 			if !s.Catch(s.census.Sessions) {
@@ -199,6 +204,36 @@ func TestABriefClientGetsWhatTheCountersKnow(t *testing.T) {
 				t.Error("a known client is searched for")
 			}
 		})
+	}
+}
+
+func TestTheFirstBriefClientAfterAMoveIsSeen(t *testing.T) {
+	s := newSite()
+	s.Tracker = NewTracker(s.now, []netip.Addr{vip.Addr()}, nil)
+	s.wait(ReturnTime)
+	if s.run(SampleEvery, func() { s.visit(shop) }); !s.seen.LoggedIn.Others {
+		t.Errorf("it is seen as %+v", s.seen)
+	}
+}
+
+func TestSearchesInVainBecomeRare(t *testing.T) {
+	for _, logsIn := range []bool{false, true} {
+		s, first, all := newSite(), 0, 0
+		s.run(time.Hour, func() {
+			if logsIn {
+				s.visit(shop)
+			} else {
+				s.refuse(shop, 6)
+			}
+			if s.BeginSearch(s.now) {
+				if all++; s.now < time.Hour+time.Minute {
+					first++
+				}
+			}
+		})
+		if (first >= eagerSearches) != logsIn || all-first > 10 {
+			t.Errorf("logs in: %v; %d searches in the first minute, and %d in the hour", logsIn, first, all)
+		}
 	}
 }
 
@@ -221,7 +256,7 @@ func TestInheritedClientsStayForAnHour(t *testing.T) {
 	elsewhere := shop
 	elsewhere.Local = ownAddress // the VIP has changed in a reload
 	s := newSite(shop, elsewhere)
-	s.wait(59 * time.Minute)
+	s.wait(58 * time.Minute)
 	s.lists(t, shop)
 	s.wait(2 * time.Minute)
 	s.lists(t)

@@ -83,7 +83,7 @@ func (w *Watcher) follow(ctx context.Context, k Keeper, at Place) {
 	defer watching.Wait()
 	watching.Go(func() {
 		defer cancel()
-		for sleep.For(ctx, placeEvery) && k.Place() == at {
+		for k.awaitPlace(ctx) && k.Place() == at {
 		}
 	})
 	for pause := placeEvery; ctx.Err() == nil; sleep.For(ctx, pause) {

@@ -13,8 +13,8 @@ import (
 const (
 	// censusLimit is how long the server may take to list its sessions.
 	censusLimit = 5 * time.Second
-	// A search lists the sessions every searchEvery, for up to searchTime.
-	searchEvery, searchTime = time.Millisecond, time.Second
+	// A search lists the sessions every searchEvery, until the next sample at most.
+	searchEvery = time.Millisecond
 	// reopenAfter is the pause after the kernel has refused to report sockets.
 	reopenAfter = 10 * time.Second
 )
@@ -32,13 +32,15 @@ func (w *Watcher) track(ctx context.Context, k Keeper, at Place) {
 	}
 	defer sockets.Close()
 	t := clients.NewTracker(k.Clock(), w.o.Entries, w.List().Clients)
-	for ; ctx.Err() == nil && k.Place() == at; sleep.For(ctx, clients.SampleEvery) {
+	for ctx.Err() == nil && k.Place() == at {
 		if err := w.sample(ctx, k, t, sockets); err != nil && ctx.Err() == nil {
 			w.o.Log.Debug("the clients could not be listed", "error", err)
 		}
+		next := k.Clock() + clients.SampleEvery
 		if t.BeginSearch(k.Clock()) {
-			search(ctx, k, t)
+			search(ctx, k, t, next)
 		}
+		sleep.For(ctx, next-k.Clock())
 	}
 }
 
@@ -70,10 +72,10 @@ func (w *Watcher) sample(ctx context.Context, k Keeper, t *clients.Tracker, sock
 }
 
 // search tries to see a session that lasts only for milliseconds.
-func search(ctx context.Context, k Keeper, t *clients.Tracker) {
+func search(ctx context.Context, k Keeper, t *clients.Tracker, end time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, censusLimit)
 	defer cancel()
-	for end := k.Clock() + searchTime; k.Clock() < end && sleep.For(ctx, searchEvery); {
+	for k.Clock() < end && sleep.For(ctx, searchEvery) {
 		if c, err := k.Census(ctx, false); err != nil || t.Catch(c.Sessions) {
 			return
 		}

@@ -14,7 +14,6 @@ import (
 
 	"github.com/solevip/solevip/database/clients"
 	"github.com/solevip/solevip/database/dbstate"
-	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 // Options configure a watcher.
@@ -42,6 +41,8 @@ type Keeper struct {
 	Clock  func() time.Duration
 	// Place returns the member's present place in its group.
 	Place func() Place
+	// Promoted has Place asked at once, so that the first client after a move is seen. It may be nil.
+	Promoted <-chan struct{}
 	// Listed is called with the [clients.List.Digest] of the clients that must be rehearsed now.
 	Listed func(digest string)
 	// Sampled is called on the primary after each sample.
@@ -82,6 +83,16 @@ func New(o Options) *Watcher {
 // placeEvery is how often the watcher asks for its place.
 const placeEvery = time.Second
 
+// awaitPlace reports false if ctx ends first.
+func (k Keeper) awaitPlace(ctx context.Context) bool {
+	select {
+	case <-ctx.Done():
+	case <-k.Promoted:
+	case <-time.After(placeEvery):
+	}
+	return ctx.Err() == nil
+}
+
 // Run keeps the list until ctx ends.
 func (w *Watcher) Run(ctx context.Context, k Keeper) {
 	k.Listed(w.List().Digest())
@@ -92,7 +103,7 @@ func (w *Watcher) Run(ctx context.Context, k Keeper) {
 		case at.Primary != "" && w.o.Fetch != nil:
 			w.follow(ctx, k, at)
 		default:
-			sleep.For(ctx, placeEvery)
+			k.awaitPlace(ctx)
 		}
 	}
 }
