@@ -89,6 +89,11 @@ func (c *Client) Vouch(ctx context.Context, r VouchRequest) error {
 	return vouchRoute.run(ctx, c, r)
 }
 
+// Dismiss implements [Requests].
+func (c *Client) Dismiss(ctx context.Context, r DismissRequest) (DismissAnswer, error) {
+	return dismissRoute.ask(ctx, c, r)
+}
+
 // Detach implements [Requests].
 func (c *Client) Detach(ctx context.Context, r DetachRequest) error {
 	return detachRoute.run(ctx, c, r)

@@ -45,6 +45,8 @@ type Database struct {
 	Named bool `json:"named,omitempty"`
 	// LostByMove says which replication slots a move to the synchronous standby would lose.
 	LostByMove string `json:"lost_by_move,omitempty"`
+	// Clients is [ClientsAwaited] or [ClientsMissing] after a move, until a client is back.
+	Clients string `json:"clients,omitempty"`
 }
 
 // Data says in one line who writes, and who has every acknowledged write; "" without a database.

@@ -26,6 +26,7 @@ const (
 	FailbackPinned        FailbackState = "pinned"    // by an operator's switchover
 	FailbackInMaintenance FailbackState = "maintenance"
 	FailbackDraining      FailbackState = "draining" // a node has the drain lock, or waits for it
+	FailbackAwaitsClients FailbackState = "clients"  // none has come back since the database's last move
 	FailbackWaiting       FailbackState = "waiting"
 	FailbackScheduled     FailbackState = "scheduled"
 )

@@ -62,6 +62,8 @@ type Requests interface {
 	CheckRebuild(ctx context.Context, r RebuildRequest) (RebuildCheck, error)
 	// Vouch has the ledger trust the node's copy of a group's data as it is.
 	Vouch(ctx context.Context, r VouchRequest) error
+	// Dismiss ends the wait for the clients after a database's move, on any node.
+	Dismiss(ctx context.Context, r DismissRequest) (DismissAnswer, error)
 	// Detach has the ledger agree, and returns when the node leaves its server alone. It doesn't
 	// change the server.
 	Detach(ctx context.Context, r DetachRequest) error

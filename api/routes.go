@@ -38,6 +38,7 @@ var (
 	checkRebuildRoute    = post("/v1/database/check-rebuild", Node.CheckRebuild)
 	vouchRoute           = postCommand("/v1/database/vouch", Node.Vouch)
 	detachRoute          = postCommand("/v1/database/detach", Node.Detach)
+	dismissRoute         = post("/v1/database/dismiss", Node.Dismiss)
 	errantRoute          = post("/v1/database/extra", Node.Errant)
 	verifyRoute          = add[VerifyRequest, verifyLine](http.MethodPost, "/v1/database/verify", serveVerify)
 )

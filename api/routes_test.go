@@ -39,6 +39,7 @@ var released = map[string]string{
 	"Rebuild":         `POST /v1/database/rebuild {"group":""}`,
 	"CheckRebuild":    `POST /v1/database/check-rebuild {"group":""}`,
 	"Vouch":           `POST /v1/database/vouch {"group":"","operator":""}`,
+	"Dismiss":         `POST /v1/database/dismiss {"group":"","operator":""}`,
 	"Detach":          `POST /v1/database/detach {"group":"","operator":""}`,
 	"Errant":          `POST /v1/database/extra {"group":""}`,
 	"Verify":          `POST /v1/database/verify {"group":""}`,

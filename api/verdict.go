@@ -67,7 +67,7 @@ func (v Verdict) Text(subject, verb string) string {
 		return begin + " up on " + v.UpOn + "; " + v.Successor + " can take over if " + v.Manager + " promotes it"
 	case v.State == StateReady:
 		return begin + " up on " + v.UpOn + "; " + v.Successor + " can take over"
-	case v.HolderFailsCheck():
+	case v.HolderFailsCheck(), v.ClientsAreMissing():
 		return begin + " up on " + v.UpOn + ", but " + v.Cause.What
 	case v.State == StateNoFailover:
 		return begin + " up on " + v.UpOn + "; no failover is possible: " + v.Cause.What

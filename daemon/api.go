@@ -87,8 +87,9 @@ func newRequests(
 		Loop: loop, Client: client, Fencer: f, Log: log,
 	}
 	return operator.Requests{
-		Moves:  &operator.Moves{Self: o.Node, Loop: loop, Client: client, Log: log},
-		Fences: fences,
+		Moves:   &operator.Moves{Self: o.Node, Loop: loop, Client: client, Log: log},
+		Fences:  fences,
+		Clients: &operator.Clients{Loop: loop, Log: o.Log},
 		Databases: &operator.Databases{
 			Self: o.Node, RunDir: o.RunDir, Servers: groups.servers(), Copies: o.Copies,
 			Fences: fences, Loop: loop, Client: client, Log: o.Log,
@@ -133,6 +134,16 @@ func (l loopAccess) WantStandby(ctx context.Context, name, node string) error {
 	_, err := mailbox.Ask(ctx, l.mailbox, func(time.Duration) struct{} {
 		if t := l.stepper.groups; t.byName[name] != nil {
 			t.byName[name].db.wanted, t.changed = node, true
+		}
+		return struct{}{}
+	})
+	return err
+}
+
+func (l loopAccess) DismissClients(ctx context.Context, name string, epoch uint64) error {
+	_, err := mailbox.Ask(ctx, l.mailbox, func(time.Duration) struct{} {
+		if t := l.stepper.groups; t.byName[name] != nil {
+			t.byName[name].db.dismissed, t.changed = epoch, true
 		}
 		return struct{}{}
 	})

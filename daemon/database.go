@@ -3,6 +3,7 @@ package daemon
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"io"
 	"log/slog"
@@ -18,6 +19,7 @@ import (
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/status"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/clients"
 	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/proof"
 	"github.com/solevip/solevip/internal/host/sleep"
@@ -34,6 +36,8 @@ type databaseState struct {
 	tracker      problem.Tracker // of this node's own server
 	wanted       string          // the standby that a switchover on this node waits for
 	checkRequest uint64          // grows when a planned move on this node needs the servers checked
+	clients      clients.Saved   // as in [rundir.Return]
+	dismissed    uint64          // the epoch whose clients an operator on this node is dismissing, or 0
 	// awaitsStandby is set if the database had a standby, or a nominee, while this node was out of
 	// service. The node then serves until it can hand over.
 	awaitsStandby bool
@@ -45,6 +49,9 @@ const wantedSuffix = " standby"
 
 // checkSuffix likewise marks the line that asks the members to check their servers at once.
 const checkSuffix = " check"
+
+// dismissSuffix marks the one that asks the primary to stop waiting for the clients of an epoch.
+const dismissSuffix = " dismiss"
 
 // hasDatabase reports whether the configuration or the ledger's data show a database behind the
 // group.
@@ -66,6 +73,8 @@ func (g *group) addKeeper(o *Options, client *ledger.Client, changed func()) {
 		CopyKeys: g.o.Database.CopyKeys, Remote: g.o.Database.Remote, BackgroundVerify: g.o.Database.BackgroundVerify,
 		Clients: g.o.Database.Clients,
 	})
+	saved, _ := rundir.Return(o.RunDir, g.o.Name).Read()
+	k.ResumeClients(saved)
 	if in := g.inherited(); in != nil {
 		k.Inherit(in.Epoch)
 		wait, _ := rundir.Wait(o.RunDir, g.o.Name).Read()
@@ -121,6 +130,19 @@ func (g *group) saveWait(runDir string, log *slog.Logger) {
 	if err := save(); err != nil {
 		log.Warn("could not record since when commits wait; a restart of solevip would prolong that wait",
 			"group", g.o.Name, "error", err)
+	}
+}
+
+// saveClients keeps the check that the clients come back for the next process.
+func (g *group) saveClients(runDir string, log *slog.Logger) {
+	saved := g.keeper.SavedClients()
+	if saved == g.db.clients {
+		return
+	}
+	g.db.clients = saved
+	text, _ := json.Marshal(saved) // numbers and strings can't fail
+	if err := rundir.Return(runDir, g.o.Name).Write(string(text)); err != nil {
+		log.Debug("the state of the clients was not saved", "group", g.o.Name, "error", err)
 	}
 }
 
@@ -258,10 +280,15 @@ func keeperInput(cl *snapshot.Cluster, g *snapshot.Group, peers []dbstate.Peer) 
 	}
 	s.Holds = in.Holder.Node == in.Data.Primary && in.Data.Epoch == in.Epoch && in.Suspect.IsZero()
 	s.HandedOver = in.Evidence == arbiter.Released && (in.MovedTo == cl.Self || fitness.OutOfService(cl.Record, in.Previous) != "")
+	s.Up = cl.Record.Up(g.LedgerName)
 	s.Taken = !in.Holder.IsZero() && in.Holder.Node != cl.Self
 	for _, n := range cl.Nodes {
 		if request, made := cl.Record.Nodes[n.Name].Server(g.LedgerName + wantedSuffix); made && !cl.Silent(n.Name) {
 			s.Wanted = request.RunID
+		}
+		if request, made := cl.Record.Nodes[n.Name].Server(g.LedgerName + dismissSuffix); made {
+			epoch, _ := strconv.ParseUint(request.RunID, 10, 64)
+			s.DismissedEpoch = max(s.DismissedEpoch, epoch)
 		}
 		if request, made := cl.Record.Nodes[n.Name].Server(g.LedgerName + checkSuffix); made {
 			if s.CheckRequests == nil {

@@ -213,6 +213,9 @@ func (t *groupTable) updateSession(cl *snapshot.Cluster, s *claim.Session) (news
 		if g.db.wanted != "" {
 			served[g.nameIn(cl.Record)+wantedSuffix] = arbiter.Served{RunID: g.db.wanted}
 		}
+		if epoch := g.db.dismissed; epoch != 0 {
+			served[g.nameIn(cl.Record)+dismissSuffix] = arbiter.Served{RunID: strconv.FormatUint(epoch, 10)}
+		}
 		if n := g.db.checkRequest; n != 0 {
 			served[g.nameIn(cl.Record)+checkSuffix] = arbiter.Served{RunID: strconv.FormatUint(n, 10)}
 		}

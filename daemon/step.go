@@ -347,6 +347,7 @@ func (s *stepper) tendDatabase(now time.Duration, g *group) {
 	g.keeper.Tell(keeperInput(cl, is, g.o.Database.Peers))
 	g.removeMissed(s.o.RunDir)
 	g.saveWait(s.o.RunDir, s.log)
+	g.saveClients(s.o.RunDir, s.log)
 	status.TrackServer(&g.db.tracker, cl, is, g.keeper.Report())
 	s.groups.changed = true // its facts may have changed
 	if r := g.keeper.Report(); r.RunID != g.db.incarnation {

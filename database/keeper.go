@@ -79,6 +79,7 @@ type Keeper struct {
 	heartbeatNow signal
 	responded    signal // a check has found the server up
 	recorded     signal // the ledger's record may have changed
+	promoted     signal // the clients are about to come
 
 	signalsTurn chan struct{}      // held while the signals are read
 	verifying   sync.WaitGroup     // the daemon's own comparison of the data
@@ -105,6 +106,7 @@ func NewKeeper(o Options) *Keeper {
 	k := &Keeper{
 		o: o, lanes: runner.New(), gapPrefix: rand.Text()[:16], signalsTurn: make(chan struct{}, 1),
 		checkNow: newSignal(), heartbeatNow: newSignal(), responded: newSignal(), recorded: newSignal(),
+		promoted: newSignal(),
 	}
 	for i := range k.timers {
 		k.timers[i] = time.NewTimer(time.Hour)

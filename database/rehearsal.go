@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/solevip/solevip/database/clients"
-	"github.com/solevip/solevip/database/clientwatch"
 	"github.com/solevip/solevip/database/internal/control"
 )
 
@@ -23,22 +22,4 @@ func (k *Keeper) startRehearsal(ctx context.Context) {
 			k.o.Clients.Offer(list, e.Found)
 		}
 	}, func() { k.send(e) })
-}
-
-// watchClients keeps the list of the primary's clients, until ctx ends.
-func (k *Keeper) watchClients(ctx context.Context) {
-	if k.o.Clients == nil {
-		return
-	}
-	k.o.Clients.Run(ctx, clientwatch.Keeper{
-		Census: k.o.Server.Census, Clock: k.o.Clock,
-		Place: func() (at clientwatch.Place) {
-			k.mu.Lock()
-			defer k.mu.Unlock()
-			at.Serves, at.Primary = k.machine.FindClientSource()
-			return at
-		},
-		Listed:  func(digest string) { k.record(control.ClientsListed{Digest: digest}) },
-		Sampled: func(clients.Activity) {},
-	})
 }

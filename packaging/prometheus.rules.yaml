@@ -19,7 +19,7 @@ groups:
       - alert: SolevipNoFailover
         expr: >-
           max by (cluster, group) (
-            solevip_group_verdict_cause{verdict="no-failover", code!~"node-on-standby|maintenance|database-detached|only-member|fence-machine-locked"}
+            solevip_group_verdict_cause{verdict="no-failover", code!~"node-on-standby|maintenance|database-detached|only-member|fence-machine-locked|database-clients-missing"}
             unless on (cluster, node) solevip_node_standby == 1
             unless on (cluster, node) solevip_drain_lock_held > solevip_drain_stuck
             unless (
@@ -247,6 +247,14 @@ groups:
           summary: "{{ $labels.node }} is not a healthy replica of {{ $labels.group }}"
           description: "The replica is stalled, delayed or set up unsafely, so it can't replace the synchronous standby. solevip db status on any node shows the cause and the next step."
           runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#a-replica-doesnt-replicate
+      - alert: SolevipClientsMissing
+        expr: max by (cluster, group) (solevip_group_verdict_cause{code="database-clients-missing"})
+        for: 30s
+        labels: {severity: page}
+        annotations:
+          summary: "no client has come back since {{ $labels.group }} moved"
+          description: "Clients were busy before the move. solevip status {{ $labels.group }} on any node shows the way back."
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/database-failover.md#clients-that-dont-come-back
       # solevip may cure this within a minute, so it doesn't wait. If it lasts, the group's verdict pages.
       - alert: SolevipDatabaseRefuses
         expr: max by (cluster) (solevip_problems{code="database-refuses-everybody"}) > 0

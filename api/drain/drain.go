@@ -161,6 +161,8 @@ func Obstacle(s api.Status, repeats bool) string {
 		switch v := g.Verdict; {
 		case g.Next != "":
 			return "a switchover of " + g.Name + " is in progress"
+		case AwaitsClients(g) != "": // even the node that is out of service may be the way back
+			return AwaitsClients(g)
 		case v.State == api.StateReady, v.Cause.Code == problem.OnlyMember, v.Cause.Code == problem.VRRPUnknown:
 		case excused && v.State == api.StateNoFailover && s.Maintenance == nil:
 		default:
@@ -168,6 +170,14 @@ func Obstacle(s api.Status, repeats bool) string {
 		}
 	}
 	return ""
+}
+
+// AwaitsClients says that no client has come back after a database's move, or is "".
+func AwaitsClients(g api.Group) string {
+	if g.Database == nil || g.Database.Clients == "" {
+		return ""
+	}
+	return "no client has come back since " + g.Name + " moved to " + g.Database.Primary
 }
 
 // Held returns the groups that are up on a node, or are about to be.

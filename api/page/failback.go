@@ -69,6 +69,8 @@ func failbackText(f api.Failback, holder string, now time.Time) string {
 		return move + " waits for the end of the maintenance"
 	case api.FailbackDraining:
 		return "failback waits until no node is being drained"
+	case api.FailbackAwaitsClients:
+		return "failback waits until a client has come back"
 	case api.FailbackScheduled:
 		at, _ := time.Parse(time.RFC3339Nano, f.At) // an unreadable time is in the past
 		left := at.Sub(now).Round(time.Second)

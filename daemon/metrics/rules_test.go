@@ -158,7 +158,8 @@ func TestAVerdictPagesOnceForTheCluster(t *testing.T) {
 			}
 		}
 	}
-	if want := []string{"SolevipGroupDown", "SolevipNoFailover"}; !slices.Equal(pages, want) {
+	want := []string{"SolevipGroupDown", "SolevipNoFailover", "SolevipClientsMissing"} // the second excludes the third
+	if !slices.Equal(pages, want) {
 		t.Errorf("%v page for a verdict, want %v", pages, want)
 	}
 }

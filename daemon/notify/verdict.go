@@ -132,6 +132,9 @@ func grace(g Judged, open Incident) problem.Grace {
 	if g.Verdict.State == api.StateNoFailover && g.Verdict.Cause.Code == problem.FenceLocked {
 		return problem.Grace{Routine: problem.NotifyLocked}
 	}
+	if g.Verdict.ClientsAreMissing() { // the clients have had their time
+		return problem.Grace{}
+	}
 	grace := problem.Outage.NotifyAfter()
 	switch g.Verdict.State {
 	case open.State:

@@ -19,6 +19,7 @@ var (
 	alone      = api.Verdict{State: api.StateNoFailover, UpOn: "db1", Cause: silent}
 	barred     = api.Verdict{State: api.StateNoFailover, UpOn: "db1", Cause: api.Problem{Code: "node-barred", What: "db2 came back"}}
 	stopped    = api.Verdict{State: api.StateNoFailover, UpOn: "db1", Cause: api.Problem{Code: problem.ServerStopped}}
+	noClients  = api.Verdict{State: api.StateNoFailover, Cause: api.Problem{Code: problem.ClientsMissing}}
 	settling   = api.Verdict{State: api.StateNoFailover, UpOn: "db1", Cause: underWay, Passing: true}
 	moving     = api.Verdict{State: api.StateDown, Cause: underWay, Passing: true}
 	broken     = api.Verdict{State: api.StateDown, Cause: api.Problem{Code: "promote-failed", Node: "db1", What: "the promote hook fails on db1"}}
@@ -87,6 +88,8 @@ func TestAVerdictIsAnEventOnceItHasLasted(t *testing.T) {
 		{"a recovery that doesn't last", 0, []spell{{ready, 1}, {broken, 20}, {ready, 5}, {broken, 300}}, "down@11"},
 		{"an upgrade of the standby", 0, []spell{{ready, 1}, {stopped, 80}, {alone, 20}, {ready, 300}}, ""},
 		{"a standby that stays stopped", 0, []spell{{ready, 1}, {stopped, 300}}, "no-failover@121"},
+		{"missing clients", 0, []spell{{ready, 1}, {noClients, 60}, {ready, 20}}, "no-failover@1 recovered@71"},
+		{"and no standby", 0, []spell{{ready, 1}, {alone, 40}, {noClients, 60}}, "no-failover@31 no-failover@41"},
 		{"another cause", 0, []spell{{ready, 1}, {alone, 40}, {barred, 300}}, "no-failover@31 no-failover@101"},
 		{"a verdict that keeps changing", 0, append([]spell{{ready, 1}}, slices.Repeat([]spell{{broken, 5}, {alone, 5}}, 13)...), "down@121"},
 		{"no quorum is no verdict, and no all-clear", 0, []spell{{ready, 1}, {noQuorum, 200}, {broken, 20}, {noQuorum, 200}, {broken, 200}}, "down@211"},

@@ -5,6 +5,7 @@
 //   - tracker.go follows the connections that the server has shown as sessions.
 //   - brief.go judges those that ended before the server could show them.
 //   - roster.go decides which clients are listed, and for how long.
+//   - return.go checks that busy clients come back after a move.
 package clients
 
 import (

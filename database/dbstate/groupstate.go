@@ -16,6 +16,10 @@ type GroupState struct {
 	Data  arbiter.Data
 	// Holds says that the primary has the VIP up, as far as is known.
 	Holds bool
+	// Up says that the holder has reported its addresses as up.
+	Up bool
+	// DismissedEpoch is the one in which an operator has asked not to wait for the clients, or 0.
+	DismissedEpoch uint64
 	// Members are the nodes that may hold the group, first choice first.
 	Members []Member
 	// Wanted is the member that a switchover needs as the synchronous standby, or "".

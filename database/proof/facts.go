@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/solevip/solevip/database/clients"
 	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -124,6 +125,8 @@ type Facts struct {
 	Obstacle string `json:"obstacle,omitempty"`
 
 	Rehearsal Rehearsal `json:"rehearsal,omitzero"`
+	// Clients is the primary's.
+	Clients clients.Report `json:"clients,omitzero"`
 
 	// Doubts are those about its own data. Both are zero in release 0.5.0.
 	Doubts       dbstate.Doubts       `json:"doubts,omitzero"`

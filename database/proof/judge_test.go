@@ -152,6 +152,8 @@ func TestEveryFactButTheNumbersIsNews(t *testing.T) {
 				changed.Logins.Work = true
 			} else if field.Name == "Rehearsal" {
 				changed.Rehearsal.Done = true
+			} else if field.Name == "Clients" {
+				changed.Clients.Expected.Others = true
 			} else if field.Name == "Doubts" {
 				changed.Doubts.Alter.Serial = 5
 			} else if field.Name == "Verification" {

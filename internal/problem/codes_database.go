@@ -41,6 +41,7 @@ const (
 // These are what the rehearsal of a takeover finds.
 const (
 	CannotConfigure    Code = "database-cannot-configure"
+	ClientsMissing     Code = "database-clients-missing"
 	ClientRefused      Code = "database-client-refused"
 	DataUnreadable     Code = "database-data-unreadable"
 	LoginPluginMissing Code = "database-login-plugin-missing"

@@ -52,6 +52,7 @@ var databaseRows = map[Code]Row{
 	LoginPluginMissing: {Severity: NoFailover, Until: ServerCheck, RefusesSwitchover: true},
 	StaysReadOnly:      {Severity: NoFailover, Until: ServerCheck, RefusesSwitchover: true},
 
+	ClientsMissing:  {Severity: Degraded, Until: ServerCheck},
 	ConnectionsFull: {Severity: Degraded, Until: ServerCheck},
 	LoginsSlow:      {Severity: Degraded, Until: ServerCheck},
 

@@ -4,7 +4,7 @@
 // has been healthy. It then requests an ordinary switchover, so no guarantee depends on this package.
 //
 // A move away from failing checks is a failover: see [Facts.IsFailover]. Any other is a failback, which
-// pins, maintenances, drains and the back-off delay.
+// pins, maintenances, drains, missing clients and the back-off delay.
 //
 // [Facts] come from the ledger, and are the same on every node. [Timer] is the member's own.
 package failback
@@ -16,6 +16,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/database/proof"
 )
 
 // Facts are what the ledger and the configuration say of one group.
@@ -31,6 +32,8 @@ type Facts struct {
 	Ranks       map[string]arbiter.Rank
 	Maintenance bool
 	Draining    bool // a node has the drain lock, or waits for it
+	// AwaitsClients says that no client has come back since the group's database has moved.
+	AwaitsClients bool
 	// OldLedger says that the ledger has the version of release 0.5.0, which can't tell a failover
 	// from a failback.
 	OldLedger bool
@@ -58,6 +61,11 @@ func FactsOf(cl *snapshot.Cluster, group string, c *snapshot.GroupConfig, wall t
 	}
 	if cl.Record.Up(group) && cl.Renews(entry.Holder.Node) {
 		f.Holder = entry.Holder.Node
+	}
+	if entry.Data.Known() {
+		report, _ := cl.Record.Nodes[entry.Data.Primary].Server(group)
+		primary, _ := proof.Parse(report.Facts)
+		f.AwaitsClients = primary.Clients.State != ""
 	}
 	if entry.MovedTo != "" && !entry.Failback.Automatic {
 		f.HandedOver = entry.Previous
@@ -123,6 +131,8 @@ func (f Facts) Brake(member string) api.FailbackState {
 		return api.FailbackInMaintenance
 	case f.Draining:
 		return api.FailbackDraining
+	case f.AwaitsClients:
+		return api.FailbackAwaitsClients
 	}
 	return ""
 }

@@ -182,6 +182,7 @@ func TestBrake(t *testing.T) {
 	maintenance, drain := func(f *Facts) { f.Maintenance = true }, func(f *Facts) { f.Draining = true }
 	twoFail := func(f *Facts) { f.Ranks["b"] = arbiter.Rank{Priority: 9, Failing: 2} }
 	suspended := func(f *Facts) { f.State.Suspended.Node = "a" }
+	noClients := func(f *Facts) { f.AwaitsClients = true }
 	fails := func(priority uint8, checks int) func(*Facts) {
 		return func(f *Facts) { f.Ranks["a"] = arbiter.Rank{Priority: priority, Failing: checks} }
 	}
@@ -193,7 +194,8 @@ func TestBrake(t *testing.T) {
 		{"a pin delays a failback", facts(pinned(0)), api.FailbackPinned},
 		{"so does a maintenance", facts(maintenance), api.FailbackInMaintenance},
 		{"and a drain", facts(drain), api.FailbackDraining},
-		{"none delays a failover", facts(holderFails, pinned(0), maintenance, drain), ""},
+		{"and missing clients", facts(noClients), api.FailbackAwaitsClients},
+		{"none delays a failover", facts(holderFails, pinned(0), maintenance, drain, noClients), ""},
 		{"a lighter check is healthier", facts(holderFails, fails(195, 1), maintenance), ""},
 		{"the same check is not", facts(holderFails, fails(100, 1), maintenance), api.FailbackInMaintenance},
 		{"a forced switchover holds", facts(holderFails, pinned(1)), api.FailbackPinned},

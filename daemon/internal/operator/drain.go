@@ -150,6 +150,9 @@ func (q *Drains) acquire(ctx context.Context, own arbiter.Drain, req api.DrainRe
 	}
 	if err = cmp.Or(err, context.Cause(ctx)); err != nil { // no command has run, so the lock goes back
 		before.Serial, a.Why = own.Serial, err.Error()
+		if missing, is := errors.AsType[clientsMissing](err); is {
+			a.Refusal = missing.refusal
+		}
 		return a, q.set(context.WithoutCancel(ctx), &before, before.State)
 	}
 	err = q.set(ctx, &own, arbiter.DrainRunning)

@@ -136,6 +136,9 @@ func (q *Drains) handOver(ctx context.Context, mayLoseSlots bool) (moves []api.S
 	// come back is updated all the same, and then keeps the lock.
 	for _, m := range moves {
 		_ = q.await(ctx, rejoinTime, func(s api.Status) string { return drain.Rejoining(s, m.Group) })
+		if err := q.awaitClients(ctx, m.Group); err != nil {
+			return moves, err
+		}
 	}
 	for _, g := range s.Groups {
 		if g.Database != nil {
@@ -150,6 +153,31 @@ func (q *Drains) handOver(ctx context.Context, mayLoseSlots bool) (moves []api.S
 		}
 		return ""
 	})
+}
+
+// clientsMissing ends a drain for good. Another attempt after the way back would repeat the outage.
+type clientsMissing struct{ refusal *api.Error }
+
+func (e clientsMissing) Error() string { return e.refusal.What }
+
+// awaitClients keeps this node as the way back until a database's clients have followed its move.
+func (q *Drains) awaitClients(ctx context.Context, group string) error {
+	var missing error
+	err := q.await(ctx, rejoinTime, func(s api.Status) string {
+		i := slices.IndexFunc(s.Groups, func(g api.Group) bool { return g.Name == group && g.Database != nil })
+		switch {
+		case i < 0:
+			return ""
+		case s.Groups[i].Database.Clients == api.ClientsMissing:
+			missing = clientsMissing{&api.Error{
+				What: "the command was not run: " + drain.AwaitsClients(s.Groups[i]),
+				Hint: "to move back: " + problem.Solevip("switchover", group, "--to", q.Self),
+			}}
+			return ""
+		}
+		return drain.AwaitsClients(s.Groups[i])
+	})
+	return cmp.Or(err, missing)
 }
 
 // leaveStandby returns when another member is a database's synchronous standby, unless none can be.

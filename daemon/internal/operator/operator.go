@@ -1,6 +1,6 @@
-// Package operator carries out operators' requests. [Moves], [Drains], [Fences], [Databases] and
-// [Ledger] each serve one family, and their fields are all that the family can touch. The fields are set
-// once.
+// Package operator carries out operators' requests. [Moves], [Drains], [Fences], [Databases],
+// [Clients] and [Ledger] each serve one family, and their fields are all that the family can touch. The
+// fields are set once.
 //
 // A request runs on its caller's goroutine. It checks a snapshot, proposes a command, and waits for
 // the effect. The snapshot may be stale by then, so the ledger has the last word. Only a fence
@@ -16,12 +16,13 @@ import (
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 )
 
-// Requests implements [api.Requests] with the methods of the five families.
+// Requests implements [api.Requests] with the methods of the six families.
 type Requests struct {
 	*Moves
 	*Drains
 	*Fences
 	*Databases
+	*Clients
 	*Ledger
 }
 
@@ -42,6 +43,9 @@ type Loop interface {
 	// RequestCheck asks the group's members, with this node's beats, to check their servers at once.
 	// Their reports then quote the number that it returns, or a higher one.
 	RequestCheck(ctx context.Context, group string) (request uint64, err error)
+	// DismissClients asks the group's primary, with this node's beats, to stop waiting for the clients in
+	// an epoch. 0 ends the request.
+	DismissClients(ctx context.Context, group string, epoch uint64) error
 	// Go runs f as a task of the daemon, which outlives the request.
 	Go(f func(context.Context))
 }

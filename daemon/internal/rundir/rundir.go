@@ -201,6 +201,9 @@ func Missed(runDir, group string) Marker { return marker(runDir, group+".missed"
 // Wait carries the result of database.Keeper.Wait to the next process.
 func Wait(runDir, group string) Marker { return marker(runDir, group+".wait") }
 
+// Return carries the result of database.Keeper.SavedClients to the next process.
+func Return(runDir, group string) Marker { return marker(runDir, group+".return") }
+
 func marker(runDir, name string) Marker {
 	if runDir == "" {
 		return Marker{}

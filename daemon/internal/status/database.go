@@ -79,6 +79,7 @@ func databaseStatus(cl *snapshot.Cluster, g *snapshot.Group, drift []dbstate.Pro
 	if loss, pending := known.SlotLoss(in.Data.Standby); !pending {
 		s.LostByMove = loss.What
 	}
+	s.Clients = string(known.Clients().State)
 	s.Spare = spare(primary, known.Side(primary.Spare))
 	s.Named = s.Unopened || s.Standby == "" && in.Data.GivenUp > 0 && in.Data.Epoch == in.Data.GivenUp+1
 	for _, name := range slices.Sorted(maps.Keys(g.Config.Priority)) {

@@ -50,6 +50,7 @@ func (j *judge) group(g *snapshot.Group, drift []dbstate.Problem) (api.Group, []
 	}
 	s.Verdict, s.Candidates = v, verdict.Candidates(forecast)
 	applyForecast(&s)
+	s.Verdict = verdict.WithMissingClients(s.Verdict, missingClients(j.cl, g))
 	return s, forecast
 }
 

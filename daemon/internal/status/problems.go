@@ -22,6 +22,7 @@ func ownProblems(snap *snapshot.Snapshot, local *snapshot.Local, d Details) []ap
 		ledgerHalted(cl), serviceProblems(snap, cl.Self), local.Alarms,
 		present(local.Ended, maintenanceProblem(snap), DrainStuck(cl)),
 		groupProblems(snap, obstacles, databaseProblems, failoverWarnings, conflictProblems, silentStrays, failbackSuspended),
+		groupProblems(snap, clientProblems),
 		certificateProblems(cl.Self, local.Certificates),
 		lockedNodes(snap), unidentified(cl), barred(cl), leftOff(cl), outOfService(snap),
 		unrecorded(cl), unreleased(snap),

@@ -69,6 +69,11 @@ type (
 	StopVerify struct{}
 	// LogRepair says that the data no longer differ.
 	LogRepair struct{}
+	// LogClients says that the clients of a move are missing, or are back after that.
+	LogClients struct {
+		Missing bool
+		LastOn  string
+	}
 )
 
 func (RunStep) action()         {}
@@ -89,6 +94,7 @@ func (LogFailure) action()      {}
 func (Verify) action()          {}
 func (StopVerify) action()      {}
 func (LogRepair) action()       {}
+func (LogClients) action()      {}
 
 // Timer names a deadline.
 type Timer int

@@ -34,6 +34,7 @@ func (e Decide) apply(m *Machine, now time.Duration) {
 	}
 	m.scheduleUpkeep(now)
 	m.scheduleRehearsal(now)
+	m.clients.Tick(now, m.isOpenForClients())
 	m.scheduleVerification(now)
 	if !e.RoleLaneFree || m.server.checkNumber <= m.server.lastOutdatedCheck {
 		return

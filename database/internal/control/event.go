@@ -3,6 +3,7 @@ package control
 import (
 	"time"
 
+	"github.com/solevip/solevip/database/clients"
 	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/hold"
 	"github.com/solevip/solevip/database/internal/syncset"
@@ -23,6 +24,8 @@ type (
 	Recalled struct{ Missed string }
 	// WaitResumed brings [Machine.FollowerWait] of an earlier process.
 	WaitResumed struct{ Wait FollowerWait }
+	// ClientsResumed brings [Machine.SavedClients] of an earlier process.
+	ClientsResumed struct{ Saved clients.Saved }
 	// Tick only says that time has passed.
 	Tick struct{}
 )
@@ -86,6 +89,8 @@ type (
 	}
 	// ClientsListed brings the digest of the clients that must be rehearsed. It doesn't use the time.
 	ClientsListed struct{ Digest string }
+	// ClientsSampled says which clients the primary has seen since the last such event.
+	ClientsSampled struct{ Activity clients.Activity }
 	// UpkeepPaused precedes whatever makes the server read-only.
 	UpkeepPaused struct{}
 	// HeartbeatDue is answered with [CommitHeartbeat], with [VerifyData], or not at all.

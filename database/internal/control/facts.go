@@ -49,7 +49,9 @@ func (m *Machine) collectFacts(now time.Duration) proof.Facts {
 		Refusals: m.switchovers.refusals, Refused: m.switchovers.lastRefusal, Backup: arbiter.Brief(s.Backup),
 		LockedOut: s.LockedOut || s.Writable && m.heartbeat.lastOutcome.Cause == LoginRefused,
 	}
-	f.Slots = s.slots
+	if f.Slots = s.slots; m.ledger.isPrimary() {
+		f.Clients = m.clients.Report()
+	}
 	if m.MayDiffer {
 		f.Doubts, f.Verification = m.verification.Doubts(), m.verification.Report(m.Verifies)
 	}

@@ -34,6 +34,7 @@ func (e Recorded) apply(m *Machine, _ time.Duration) {
 		}
 	}
 	m.ledger = g
+	m.noteClientsOfPrimary()
 	if g.Data.Primary != was.Data.Primary {
 		m.beginRejoin(was)
 	}
@@ -52,7 +53,8 @@ func (e Recorded) apply(m *Machine, _ time.Duration) {
 		m.emit(Expect{expect})
 	}
 	recordChanged := g.Data.Serial != was.Data.Serial || g.Data.Copies != was.Data.Copies || g.Failsafe != was.Failsafe
-	requestsChanged := g.Wanted != was.Wanted || !maps.Equal(g.CheckRequests, was.CheckRequests)
+	requestsChanged := g.Wanted != was.Wanted || g.DismissedEpoch != was.DismissedEpoch ||
+		!maps.Equal(g.CheckRequests, was.CheckRequests)
 	if recordChanged || requestsChanged || reported && g.summarizeReports() != was.summarizeReports() {
 		m.emit(CheckNow{})
 	}

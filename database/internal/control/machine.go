@@ -16,7 +16,7 @@
 //   - rebuild.go decides when a replica that can't continue is rebuilt without an operator.
 //   - promote.go and demote.go have the conditions of a role change that the daemon asks for.
 //   - rehearsal.go schedules the rehearsal of a takeover, and says which findings count.
-//   - clients.go says where the list of clients comes from, and has new ones rehearsed.
+//   - clients.go has new clients rehearsed, and checks that the busy ones come back after a move.
 //   - restored.go protects a backup that an operator has restored.
 //   - upkeep.go schedules what runs beside the steps, such as an eviction.
 //
@@ -26,6 +26,7 @@ package control
 import (
 	"time"
 
+	"github.com/solevip/solevip/database/clients"
 	"github.com/solevip/solevip/database/internal/verification"
 )
 
@@ -76,6 +77,7 @@ type Machine struct {
 	switchovers switchoverHistory
 	upkeep      Upkeep
 	replies     Replies
+	clients     clients.Return
 
 	followerWait FollowerWait
 	verification verification.State

@@ -56,8 +56,12 @@ func (e Began) apply(m *Machine, _ time.Duration) {
 	}
 }
 
-func (e Ended) apply(m *Machine, _ time.Duration)   { m.role.inPhase[e.Phase] = false }
-func (e Serving) apply(m *Machine, _ time.Duration) { m.role.epoch = e.Epoch }
+func (e Ended) apply(m *Machine, _ time.Duration) { m.role.inPhase[e.Phase] = false }
+func (e Serving) apply(m *Machine, _ time.Duration) {
+	if m.role.epoch = e.Epoch; e.Epoch != 0 {
+		m.clients.Serve(e.Epoch)
+	}
+}
 
 func (PromotionRecorded) apply(m *Machine, _ time.Duration) {
 	m.role.neverWritable = false
@@ -70,6 +74,7 @@ func (PromotionRecorded) apply(m *Machine, _ time.Duration) {
 
 func (e Promoted) apply(m *Machine, now time.Duration) {
 	m.role.epoch = e.Epoch
+	m.clients.Serve(e.Epoch)
 	m.steps.recordResult(now, PromoteAgain, false)
 }
 
