@@ -30,6 +30,7 @@ type Data struct {
 	heartbeats     map[int]dbstate.Heartbeat // the writes that are heartbeats
 	copies         int                       // how many were made
 	record         arbiter.Group             // as the ledger has it
+	app            application
 	losses
 	succession
 	causes

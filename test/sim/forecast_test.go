@@ -93,7 +93,7 @@ func (w *World) checkCandidates(s api.Status) {
 		if i := slices.IndexFunc(g.Candidates, func(c api.Candidate) bool { return c.CanTakeOver }); i >= 0 {
 			first = g.Candidates[i].Node
 		}
-		if first != g.Verdict.Successor && !g.Verdict.HolderFailsCheck() {
+		if first != g.Verdict.Successor && !g.Verdict.HolderFailsCheck() && !g.Verdict.ClientsAreMissing() {
 			w.fail("verdict", "%s says %q, but its forecast is %+v", s.Node, g.Headline(), g.Candidates)
 		}
 	}

@@ -39,7 +39,7 @@ func simulatedMistakes() []mistake {
 		admissionMistakes, rehearsalMistakes, rejoinMistakes, rebuildMistakes, restartMistakes, speedMistakes,
 		checkMistakes,
 		verdictMistakes, greenMistakes, forecastMistakes, serviceMistakes, failsafeMistakes, asyncMistakes,
-		screenMistakes, endpointMistakes, foundOffMistakes, reportedUpMistakes,
+		screenMistakes, returnMistakes, endpointMistakes, foundOffMistakes, reportedUpMistakes,
 		unfencedMistakes, failbackMistakes, drainMistakes, slotMistakes,
 		powerOnMistakes, followerMistakes, cutOffMistakes, outdatedMistakes, differenceMistakes,
 	)

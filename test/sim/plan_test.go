@@ -66,6 +66,7 @@ type Plan struct {
 	Virtual          bool          // nothing tells a machine from others, so its new boot proves nothing
 	StaysOff         bool          // nobody but a daemon switches a machine on
 	Moves            bool          // the ledger is sealed in the storm, and the nodes move to another one
+	Applications     bool          // the keepers watch their clients
 	Observed         bool          // nodes publish their findings, and the third voter of two members runs a daemon
 	Renames          bool          // each node's file may call the groups otherwise, after each start
 

@@ -228,6 +228,9 @@ func (p *Process) group(i int, name string) daemon.Group {
 			g.Database.Remote, g.Database.BackgroundVerify = (&statements{p: p, s: s}).remoteTables, true
 		}
 		g.Database.Admission = admission{p, name}
+		if w.plan.Applications {
+			g.Database.Clients = (&statements{p: p, s: s}).watchApplication()
+		}
 		if w.plan.TimeOuts {
 			holdAnswers(g.Database)
 		}

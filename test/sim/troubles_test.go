@@ -223,7 +223,7 @@ func (w *World) suffer(some ...string) {
 		n, group := w.members()[w.rng.IntN(w.plan.Members)], w.groups[w.rng.IntN(len(w.groups))]
 		w.log("a trouble that lasts, for %s and %s: %s", n.name, group, trouble)
 		for _, table := range []map[string]func(*World, *Node, string){
-			troubles, itemTroubles, unfencedTroubles, weightTroubles,
+			troubles, itemTroubles, unfencedTroubles, weightTroubles, applicationTroubles,
 		} {
 			if happen := table[trouble]; happen != nil {
 				happen(w, n, group)

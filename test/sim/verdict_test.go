@@ -78,6 +78,7 @@ func (w *World) judgeVerdicts() {
 	for _, group := range w.groups {
 		w.judgeNow(group, said)
 		w.judgeChecks(group, said)
+		w.judgeClients(group, said)
 	}
 	if w.Found != "" {
 		return
@@ -89,6 +90,11 @@ func (w *World) judgeVerdicts() {
 		w.audit.Ready++
 		if !w.survivesCrash(group) {
 			w.fail("verdict", "a status said %q, and nobody took over", verdicts[ready].Text(group, "is"))
+		}
+	case len(verdicts) > 0 && verdicts[0].ClientsAreMissing(): // that is no obstacle to a failover
+		isPaired := w.ledger.record.Groups[group].Data.Standby != ""
+		if isPaired && !w.survivesCrash(group) {
+			w.fail("clients", "missing clients have prevented a failover")
 		}
 	case len(verdicts) > 0 && w.servedOn(group) != nil && w.plan.Observed && verdicts[0].State == api.StateNoFailover:
 		w.audit.NoFailover++
