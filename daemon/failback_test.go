@@ -104,3 +104,31 @@ func TestAStopPinsNothing(t *testing.T) {
 		c.awaitFrom(c.now(), "db1 announces db", 10*time.Second)
 	})
 }
+
+// The operator may stop a group's own service in a maintenance, whether its check has a weight or not.
+func TestAWeightMovesNothingForAServiceStoppedInMaintenance(t *testing.T) {
+	story(t, func(t *testing.T, c *cluster) {
+		services := c.checkedByHolder()
+		c.checks = func(node string) []daemon.Check {
+			o := health.Options{
+				Name: "redis", Interval: time.Second, Timeout: time.Second, Fall: 2, Rise: 1, Weight: -150,
+			}
+			made, err := health.NewHolderOnly(o, services[node])
+			c.want("check", err, nil)
+			return []daemon.Check{made}
+		}
+		c.withUnits(nil)
+		units := c.alter
+		c.alter = func(node string, o *daemon.Options) {
+			units(node, o)
+			o.Groups[0].Preempt, o.Groups[0].Weighted = true, true
+		}
+		c.held()
+		c.want("maintenance", c.maintenance(time.Hour), nil)
+		services["db1"].set(errCrashed)
+		time.Sleep(time.Minute)
+		c.want("moves", c.tape.count("db1 demote"), 0)
+		c.want("its end", c.maintenance(0), nil)
+		c.await("db2 announces db", 30*time.Second)
+	})
+}
