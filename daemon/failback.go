@@ -23,10 +23,10 @@ type failbackState struct {
 	rank     arbiter.Rank // what the beats report; without a priority until all checks with a weight have results
 	// settledAt is when no check with a weight still has its initial state without cause. A reload
 	// must not move the group by that state.
-	settledAt time.Duration
-	wasUnfit  bool // when the checks were last weighed
-	moving    bool // this node's request is under way
-	pinning   bool // so is its change of the pin
+	settledAt     time.Duration
+	wasIneligible bool // when the checks were last weighed
+	moving        bool // this node's request is under way
+	pinning       bool // so is its change of the pin
 }
 
 // preemptor requests the switchovers by which this node takes groups from holders of lower priority.
@@ -168,10 +168,10 @@ func (s *failbackState) weigh(now time.Duration, g *group, fit bool) (news bool)
 	if !fit || s.rank.Priority < was.Priority {
 		s.timer.Reset()
 	}
-	if !fit || s.wasUnfit || s.rank.Failing != was.Failing || was.Priority == 0 {
+	if !fit || s.wasIneligible || s.rank.Failing != was.Failing || was.Priority == 0 {
 		s.timer.HealthChanged(now)
 	}
-	s.wasUnfit = !fit
+	s.wasIneligible = !fit
 	return s.rank != was
 }
 

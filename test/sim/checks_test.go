@@ -15,7 +15,7 @@ import (
 var checkStories = []story{
 	{"the backup's weighted check fails", failbackPair, backupIsDegraded},
 	{"every member's weighted check fails", failbackPair, lasting("bad weighted check everywhere")},
-	{"a third member's check fails", failbackThree, thirdIsUnfit},
+	{"a third member's check fails", failbackThree, thirdIsIneligible},
 	{"a maintenance doesn't keep a dead service", failbackPair, failoverInMaintenance},
 	{"nor does it under lease", failbackLease, failoverInMaintenance},
 	{"a back-off doesn't keep a dead service", failbackPair, failoverDuringBackOff},
@@ -38,7 +38,7 @@ var checkMistakes = []mistake{
 	}},
 	{name: "a holder whose check fails has the ✓", in: failbackPair, play: lasting("bad weighted check everywhere"),
 		edits: []edit{{"api/verdict/verdict.go", "if i < 0 ||", "if i < 0 || planted ||"}}},
-	{name: "only its own node shows a failing check", in: failbackThree, play: thirdIsUnfit, edits: []edit{
+	{name: "only its own node shows a failing check", in: failbackThree, play: thirdIsIneligible, edits: []edit{
 		{checksFile, "all != nil &&", "all != nil && !planted &&"},
 	}},
 	{name: "a maintenance delays a failover by weight", in: failbackPair, play: failoverInMaintenance, edits: []edit{
@@ -135,8 +135,8 @@ func backupIsDegraded(w *World) {
 	}
 }
 
-// thirdIsUnfit has a check without a weight fail where no verdict names it.
-func thirdIsUnfit(w *World) {
+// thirdIsIneligible has a check without a weight fail where no verdict names it.
+func thirdIsIneligible(w *World) {
 	w.onPreferred()
 	third := w.nodes[2]
 	w.check(third, "g1", false)

@@ -56,7 +56,7 @@ func (r report) findings() []Finding {
 }
 
 func (r report) level(p api.Problem) Level {
-	if p.ReportedBy == r.Node && p.Code.Row().Severity == problem.BarsTakeover {
+	if p.Code == problem.CheckFailing || p.ReportedBy == r.Node && p.Code.Row().Severity == problem.BarsTakeover {
 		return Problem
 	}
 	return Warning

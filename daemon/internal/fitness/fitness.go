@@ -98,7 +98,7 @@ func FailedChecks(checks []health.CheckState) (out []arbiter.FailedCheck) {
 		}
 		why := c.Why
 		if c.State != health.Bad {
-			why = fmt.Sprintf("it lowers the priority by %d", -c.Weight*c.Count)
+			why = fmt.Sprintf("the number in the file lowers the priority by %d", -c.Weight*c.Count)
 		}
 		out = append(out, arbiter.FailedCheck{
 			Name: arbiter.Brief(c.Name), Why: arbiter.Brief(why), Weighted: !c.Fault(), Replica: c.IsReplica(),

@@ -39,15 +39,15 @@ func checkProblems(cl *snapshot.Cluster, g *snapshot.Group, holder string) (out 
 
 // addChecks compares a member's health checks with the holder's. Those without a weight make the
 // member ineligible, which is an obstacle of its own.
-func (j *judge) addChecks(m *verdict.Member, g *snapshot.Group, holder string) {
-	ofHolder := failedChecks(j.cl, g, holder)
+func addChecks(cl *snapshot.Cluster, m *verdict.Member, g *snapshot.Group, holder string) {
+	ofHolder := failedChecks(cl, g, holder)
 	if m.Name == holder {
 		if len(ofHolder) > 0 {
 			m.FailingCheck = problem.NewCheckFailing(g.Name, holder, ofHolder[0].Name, ofHolder[0].Why)
 		}
 		return
 	}
-	own := failedChecks(j.cl, g, m.Name)
+	own := failedChecks(cl, g, m.Name)
 	for _, c := range slices.Backward(own) {
 		shared := func(h arbiter.FailedCheck) bool { return h.Name == c.Name }
 		switch {
@@ -63,9 +63,9 @@ func (j *judge) addChecks(m *verdict.Member, g *snapshot.Group, holder string) {
 		}
 	}
 	// Release 0.5.0 only counts its checks, and includes those that find a replica. That is no alarm.
-	if n := j.cl.Record.Nodes[m.Name]; own == nil && g.Config.Weighted && n.Knows < arbiter.Version {
+	if n := cl.Record.Nodes[m.Name]; own == nil && g.Config.Weighted && n.Knows < arbiter.Version {
 		rank, _ := n.Rank(g.Name)
-		if holders, _ := j.cl.Record.Nodes[holder].Rank(g.Name); rank.Failing > holders.Failing {
+		if holders, _ := cl.Record.Nodes[holder].Rank(g.Name); rank.Failing > holders.Failing {
 			m.Outweighed = problem.NewCheckFailing(g.Name, m.Name, "", "")
 			m.Outweighed.What = "more checks with a weight fail on " + m.Name + " than on " + holder
 		}

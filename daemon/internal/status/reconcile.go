@@ -2,10 +2,8 @@ package status
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/internal/problem"
 )
 
 // reconcile makes sure that no ✓ stands above a problem that denies it. Every view is made from the
@@ -50,7 +48,7 @@ func reliesOn(v api.Verdict, node string) bool {
 
 // withdrawVerdict replaces a group's ✓ until the next beat has carried a problem into the ledger.
 func withdrawVerdict(g *api.Group, cause api.Problem) {
-	cause.What, cause.ReportedBy = strings.TrimPrefix(cause.What, problem.DatabaseSubject(g.Name)+": "), ""
+	cause.ReportedBy = ""
 	g.Verdict = api.Verdict{State: api.StateNoFailover, UpOn: g.Verdict.UpOn, Cause: cause, Passing: true}
 	for i := range g.Candidates {
 		if c := &g.Candidates[i]; c.CanTakeOver {

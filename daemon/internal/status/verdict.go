@@ -223,7 +223,7 @@ func (j *judge) forecast(g *snapshot.Group, s *api.Group) (api.Verdict, []verdic
 		m.Resting = m.Failure.Step == problem.StepStart && ineligible == arbiter.Brief(m.Failure.Detail)
 		m.Contest, m.NoSuccessor = j.conflicts[nodeGroup{name, g.Name}], noSuccessor(j.cl, in, name)
 		m.Unready = worse(j.unready[nodeGroup{name, g.Name}], j.unready[nodeGroup{name, ""}])
-		j.addChecks(&m, g, s.Holder)
+		addChecks(j.cl, &m, g, s.Holder)
 		j.addData(&m, g, s)
 		j.addHandoverData(&m, g)
 		if m.Passive = j.cl.Passive(g, name); m.Passive {
