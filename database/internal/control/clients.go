@@ -24,9 +24,9 @@ func (e ClientsListed) apply(m *Machine, _ time.Duration) { m.rehearsal.listed =
 
 // keepFindings takes the result of a rehearsal. The findings that the primary shares come last, so
 // that the limit never drops one that counts in their favour.
-func (r *rehearsalState) keepFindings(e Rehearsed) {
+func (r *rehearsalState) keepFindings(e Rehearsed, isPrimary bool) {
 	var own, shared []dbstate.Finding
-	var uncompared []string
+	var uncompared, unconfirmed []string
 	for _, f := range e.Found {
 		if slices.Contains(e.PrimaryLacks, f.Needs) {
 			shared = append(shared, f)
@@ -36,10 +36,12 @@ func (r *rehearsalState) keepFindings(e Rehearsed) {
 		isNew := !slices.ContainsFunc(r.findings, func(old dbstate.Finding) bool { return old.Needs == f.Needs })
 		if isNew && e.Clients != r.clients || slices.Contains(r.uncompared, f.Needs) {
 			uncompared = append(uncompared, f.Needs)
+		} else if isNew && f.Needs != "" && r.foundAt != 0 && !isPrimary {
+			unconfirmed = append(unconfirmed, f.Needs)
 		}
 	}
 	r.findings = append(own, shared...)[:min(len(e.Found), maxFindings)]
-	r.clients, r.primaryLacks, r.uncompared = e.Clients, e.PrimaryLacks, uncompared
+	r.clients, r.primaryLacks, r.uncompared, r.unconfirmed = e.Clients, e.PrimaryLacks, uncompared, unconfirmed
 }
 
 // noteClientsOfPrimary follows the ledger. A primary of release 0.5.0 serves without a report, and

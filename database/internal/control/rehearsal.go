@@ -21,6 +21,8 @@ const (
 	RehearsalLimit = 30 * time.Second
 	// rehearseEvery is doubled on the primary. The driver repeats the costly parts less often.
 	rehearseEvery = 5 * time.Second
+	// confirmAfter is how long a replica gives the primary to find that it has a new fault too.
+	confirmAfter = 3 * time.Second
 	// maxRehearsalAge is how long a result counts while the later rehearsals end in errors.
 	maxRehearsalAge = 2 * time.Minute
 	// maxFindings keeps the report short.
@@ -30,7 +32,7 @@ const (
 // rehearsalState is what the machine remembers of the rehearsals on this server.
 type rehearsalState struct {
 	running     bool
-	serverStart string // the server's [dbstate.State.Started], to which the next seven fields belong
+	serverStart string // the server's [dbstate.State.Started], to which the next eight fields belong
 	nextAt      time.Duration
 	foundAt     time.Duration // of the findings
 	findings    []dbstate.Finding
@@ -40,6 +42,9 @@ type rehearsalState struct {
 	primaryLacks []string
 	// uncompared has the Needs that came with new clients, until the counterpart has rehearsed those.
 	uncompared []string
+	// unconfirmed has a replica's other new Needs, until its next rehearsal. A statement such as DROP
+	// USER causes them on every member, and the replica may be the first to notice.
+	unconfirmed []string
 
 	// listed is the digest of the newest list of clients.
 	listed string
@@ -51,6 +56,9 @@ type rehearsalState struct {
 func (m *Machine) scheduleRehearsal(now time.Duration) {
 	g, s, r := m.ledger, m.server, &m.rehearsal
 	if other := m.findCounterpart().Rehearsal; other.Done {
+		if g.isPrimary() && other.Lacks != r.counterpartReport.Lacks {
+			r.nextAt = now
+		}
 		if r.counterpartReport = other; other.Clients == r.clients {
 			r.uncompared = nil
 		}
@@ -86,8 +94,10 @@ func (e Rehearsed) apply(m *Machine, now time.Duration) {
 		r.nextAt += rehearseEvery
 	}
 	if e.Err == nil {
-		r.foundAt = now
-		r.keepFindings(e)
+		r.keepFindings(e, m.ledger.isPrimary())
+		if r.foundAt = now; len(r.unconfirmed) > 0 {
+			r.nextAt = now + confirmAfter
+		}
 	} else if r.lastError = e.Err.Error(); r.foundAt == 0 {
 		r.nextAt = now + CheckEvery
 	}
@@ -124,6 +134,10 @@ func (m *Machine) summarizeRehearsal() (report proof.Rehearsal, problems []dbsta
 			}
 			isShared := strings.Contains(r.counterpartReport.Lacks, hash) || slices.Contains(r.primaryLacks, f.Needs)
 			if isShared || m.ledger.isPrimary() && (!f.Warns || slices.Contains(r.uncompared, f.Needs)) {
+				continue
+			}
+			if f.Warns && slices.Contains(r.unconfirmed, f.Needs) {
+				report.Pending = "waiting for the primary's rehearsal"
 				continue
 			}
 		}
