@@ -309,5 +309,10 @@ func keeperInput(cl *snapshot.Cluster, g *snapshot.Group, peers []dbstate.Peer) 
 			OutOfService: n.OutOfService != "", Async: slices.Contains(g.Config.Async, p.Node),
 		})
 	}
+	if len(peers) > 2 && in.Data.Primary == cl.Self {
+		for i, p := range peers {
+			s.Members[i].Unready = status.WhyUnready(cl, g, p.Node, cl.Self)
+		}
+	}
 	return s
 }

@@ -51,6 +51,9 @@ type Member struct {
 	Fresh  bool
 	// Ineligible says why the member can't take the group even with complete data, or is "".
 	Ineligible string
+	// Unready says why it would take the group and serve nobody, or is "". Only a primary that has a
+	// choice of standbys learns that.
+	Unready string
 	// Outdated says that Report may be from before an outage of the ledger, on its side or on this one.
 	// Promised says that it still asks this node for promises, so its daemon runs.
 	Outdated, Promised bool

@@ -149,6 +149,11 @@ var (
 		e.w.switchover(primary.n, standby.n, e.group.Name)
 		e.w.undisturbed(primary, 20*time.Second)
 	})
+	deafStandbyIsReplaced = withEndpoint(func(e *endpoint, primary, standby *Server) {
+		e.deaf[standby.n] = true
+		e.w.runTo(e.w.now + 25*time.Second)
+		e.settlesAt(primary, api.StateReady, "")
+	})
 	firewallCloses = withEndpoint(func(e *endpoint, primary, standby *Server) {
 		e.shut[standby.n] = true
 		e.settlesAt(primary, api.StateUnknown, problem.DatabaseUnanswered)
@@ -186,6 +191,7 @@ var (
 var endpointStories = []story{
 	{"the holder doesn't listen on the VIP", probedPair, holderIsDeaf},
 	{"the standby doesn't listen on the VIP", probedPair, standbyIsDeaf},
+	{"a member that listens becomes the standby", probedTrio, deafStandbyIsReplaced},
 	{"a firewall closes the VIP", probedPair, firewallCloses},
 	{"a firewall admits only clients", probedPair, firewallAdmitsOnlyClients},
 	{"a firewall shuts the third member out", probedTrio, thirdIsShutOut},
@@ -201,6 +207,8 @@ var endpointMistakes = []mistake{
 		"daemon/internal/status/verdict.go", "; p.LacksListener() {", "; !planted && p.LacksListener() {"),
 	endpointMistake("a standby without the listener can take over", probedPair, standbyIsDeaf,
 		"api/verdict/obstacle.go", "if g.VRRP || !unready.IsZero() {", "if g.VRRP || !planted && !unready.IsZero() {"),
+	endpointMistake("a standby without the listener stays", probedTrio, deafStandbyIsReplaced,
+		"daemon/database.go", "if len(peers) > 2 &&", "if !planted && len(peers) > 2 &&"),
 	endpointMistake("a failed probe leaves the tick", probedPair, firewallCloses,
 		"api/verdict/verdict.go", "case !g.Unanswered.IsZero():", "case !planted && !g.Unanswered.IsZero():"),
 	endpointMistake("a probe counts that has never worked", probedPair, firewallAdmitsOnlyClients,

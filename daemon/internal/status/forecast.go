@@ -6,6 +6,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/api/verdict"
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/findings"
 	"github.com/solevip/solevip/daemon/internal/fitness"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/database/dbstate"
@@ -72,6 +73,24 @@ func (j *judge) addHandoverData(m *verdict.Member, g *snapshot.Group) {
 	} else { // a primary that stops would still hand over
 		m.Unready = worse(m.Unready, why.Problem)
 	}
+}
+
+// WhyUnready says why a member would take a group from its holder and serve nobody, or returns "". It
+// goes by what that member has published, as its forecast does.
+func WhyUnready(cl *snapshot.Cluster, g *snapshot.Group, node, holder string) string {
+	if node == holder {
+		return ""
+	}
+	if f := findings.Of(&cl.Record, node); f != nil {
+		for _, p := range f.Problems {
+			if p.BarsTakeoverBy(node) && (p.Group == "" || p.Group == g.Name) {
+				return p.What
+			}
+		}
+	}
+	m := verdict.Member{Name: node}
+	addChecks(cl, &m, g, holder)
+	return m.FailingCheck.What
 }
 
 // BeingVerified is why a planned move to a member waits for a comparison of its data, or zero.

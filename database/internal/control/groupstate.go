@@ -127,7 +127,7 @@ func (g ledgerView) summarizeReports() (all string) {
 	}
 	for _, m := range g.Members {
 		if m.Node != g.Self && g.isPrimary() {
-			all += m.RunID + m.Ineligible + g.serverOf(m.Node).Gist()
+			all += m.RunID + m.Ineligible + m.Unready + g.serverOf(m.Node).Gist()
 		}
 	}
 	return all

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/solevip/solevip/database/dbstate"
@@ -188,7 +189,7 @@ func whyNoTakeover(member dbstate.Member, s proof.Side) string {
 	case !member.Alive:
 		return "solevip on " + s.Node + " is not responding"
 	}
-	return s.WhyNoTakeover()
+	return cmp.Or(member.Unready, s.WhyNoTakeover())
 }
 
 // keepOrChangeNominee chooses the nominee while the ledger names no standby. A nominee stays for
