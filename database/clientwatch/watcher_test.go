@@ -2,6 +2,7 @@ package clientwatch
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"log/slog"
 	"net/netip"
@@ -109,6 +110,32 @@ func TestTheListReachesAReplicaAndOutlastsThePrimary(t *testing.T) {
 		if replica.lists(t, "after the failover", shop); len(replica.List().Lacks) > 0 {
 			t.Error("the previous primary's findings cancel those of the new one")
 		}
+	})
+}
+
+func TestThePrimarysTermsReachAReplicaAndEndWithItsPromotion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		primary := start(t, new([]byte), Place{Serves: 1}, nil)
+		fetch := func(ctx context.Context, _ string, r clients.Request) (clients.List, error) {
+			l, err := primary.Answer(ctx, r)
+			text, _ := json.Marshal(l)
+			var sent clients.List
+			err = errors.Join(err, json.Unmarshal(text, &sent))
+			return sent, err
+		}
+		replica := start(t, new([]byte), Place{Primary: "db1"}, fetch)
+		primary.hasClient.Store(true)
+		for _, terms := range []string{"trust", "password"} {
+			time.Sleep(15 * time.Second)
+			rehearsed := primary.List()
+			rehearsed.Clients[0].Terms = terms
+			primary.Offer(rehearsed, nil)
+			synctest.Wait()
+			replica.lists(t, "after the primary's rehearsal", rehearsed.Clients[0])
+		}
+		replica.place.Store(&Place{Serves: 2})
+		time.Sleep(time.Minute)
+		replica.lists(t, "after the failover", shop)
 	})
 }
 

@@ -49,7 +49,7 @@ func (r *role) Promote(ctx context.Context, wait bool) error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 		defer cancel()
 		killed := r.process.Kill(ctx)
-		err = fmt.Errorf("the promotion did not finish, so the server was killed: %w", log.Explain(err))
+		err = log.Explain(fmt.Errorf("the promotion did not finish, so the server was killed: %w", err))
 		return errors.Join(err, killed)
 	}
 	failpoint.Reach("postgresql.promote.promoted")

@@ -50,8 +50,8 @@ var (
 	quoted       = regexp.MustCompile(`".*"|".*`)
 )
 
-// Explain adds the server's last FATAL since the mark to an error. What that quotes stays private,
-// since it may be a command with a password.
+// Explain puts the server's last FATAL since the mark before an error, whose middle the ledger may
+// cut. What the message quotes stays private, since it may be a command with a password.
 func (m Mark) Explain(err error) error {
 	message := findLastFatal(m.readRest())
 	if message == "" {
