@@ -16,14 +16,15 @@ import (
 
 func TestOnlyAStartThatAwaitsNothingIsReplaced(t *testing.T) {
 	const stuck = "MainPID=0\nControlPID=0\nActiveState=activating\nSubState=start-post"
+	with := func(was, is string) string { return strings.Replace(stuck, was, is, 1) }
 	for name, tt := range map[string]struct {
 		properties, verbs string
 		stopped           bool
 	}{
 		"it waits for a PID file": {properties: stuck, verbs: "start restart"},
-		"a command runs":          {properties: strings.Replace(stuck, "lPID=0", "lPID=40", 1), verbs: "start"},
-		"the server recovers":     {properties: strings.Replace(stuck, "nPID=0", "nPID=40", 1), verbs: "start"},
-		"a restart is due":        {properties: strings.Replace(stuck, "start-post", "auto-restart", 1), verbs: "start"},
+		"a command runs":          {properties: with("lPID=0", "lPID=40"), verbs: "start"},
+		"the server recovers":     {properties: with("nPID=0", "nPID=40"), verbs: "start"},
+		"a restart is due":        {properties: with("start-post", "auto-restart"), verbs: "start"},
 		"an operator stops it":    {properties: stuck, verbs: "start", stopped: true},
 	} {
 		u := Unit{Name: "db.service", Notes: t.TempDir()}
