@@ -49,7 +49,7 @@ type Target struct {
 	Group, Database string
 	Server          dbstate.Peer // the holder's
 	At              netip.AddrPort
-	epoch           uint64 // each tenure of a holder is judged by itself
+	epoch           uint64 // each lease of a holder is judged by itself
 }
 
 // Memory keeps the addresses that have answered this node, beyond a restart of the daemon.

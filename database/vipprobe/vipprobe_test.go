@@ -100,7 +100,7 @@ func TestWhatSuspendsTheProbes(t *testing.T) {
 	}
 }
 
-func TestANewTenureBeginsWithoutFailures(t *testing.T) {
+func TestANewLeaseBeginsWithoutFailures(t *testing.T) {
 	s := newStandby(orders, memory{vip: true})
 	s.run(2*retryAfter, timeout)
 	s.status.Groups[0].Epoch++

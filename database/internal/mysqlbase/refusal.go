@@ -51,6 +51,9 @@ func (h *Host) testLogin(ctx context.Context) dbstate.Logins {
 	}
 	statement := strings.TrimRight(OperatorsPart(rows[0]["statement"]), "; \t\n")
 	failure := failsEverywhere(ctx, l.conn, statement)
+	if failure == 0 && statement != "" && l.conn.PingContext(ctx) != nil { // a demotion has ended the session
+		return dbstate.Logins{}
+	}
 	if subject := (suspicion{h.lastMet(), statement, failure}); subject != h.login.suspected {
 		h.login.suspected, h.login.evidence = subject, refusal.Evidence{}
 	}
@@ -127,12 +130,12 @@ func (h *Host) sampleLogins(ctx context.Context, c *sql.Conn) (s refusal.Sample,
 		*into[r["variable_name"]], _ = strconv.ParseInt(r["value"], 10, 64)
 	}
 	for _, r := range sessions {
-		if port, known := clientPort(r["host"]); known && port == 0 {
+		if port, known := clientPort(r["host"]); known && port == 0 && r["user"] != "system user" {
 			continue
 		}
 		id, _ := strconv.ParseInt(r["id"], 10, 64)
 		s.Remote = append(s.Remote, id)
-		isClient := !slices.Contains([]string{Account, h.kind.Member, "unauthenticated user"}, r["user"])
+		isClient := !slices.Contains([]string{Account, h.kind.Member, "unauthenticated user", "system user"}, r["user"])
 		if isClient && slices.Contains([]string{"Sleep", "Query", "Execute"}, r["command"]) {
 			s.Clients = append(s.Clients, id)
 		}

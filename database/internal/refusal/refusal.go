@@ -22,7 +22,8 @@ type Sample struct {
 	// Aborted counts the sessions that ended with an error, as after a failed init_connect. Denied
 	// counts the attempts that failed earlier.
 	Aborted, Denied int64
-	// Remote has the numbers of all TCP sessions, and Clients those that are logged in and not solevip's.
+	// Remote has the numbers of all TCP sessions and replication threads. Clients has those that are
+	// logged in and not solevip's.
 	Remote, Clients []int64
 }
 

@@ -74,8 +74,15 @@ func boundOn(port uint16, sockets []portfilter.Listener) exposure.Set {
 	}))
 }
 
+// coverage compares a node's server of a database with the endpoints.
+type coverage struct {
+	node, group string
+	port        uint16 // the server's own
+	endpoints   []endpoint
+}
+
 // unserved has a problem for each endpoint that the server's sockets don't cover.
-func (s *Server) unserved(bound exposure.Set) (all []problem.Problem) {
+func (s coverage) unserved(bound exposure.Set) (all []problem.Problem) {
 	for _, e := range s.endpoints {
 		if e.port != s.port {
 			all = append(all, s.unservedNow(e)...)
@@ -88,7 +95,7 @@ func (s *Server) unserved(bound exposure.Set) (all []problem.Problem) {
 
 // unservedNow judges a port of which only the sockets are known. It ignores a program that is down,
 // or listens only on loopback, as a server does before db init.
-func (s *Server) unservedNow(e endpoint) []problem.Problem {
+func (s coverage) unservedNow(e endpoint) []problem.Problem {
 	sockets, _ := portfilter.Listeners(e.port) // an error leaves no evidence
 	bound := boundBy(sockets)
 	if missing := e.addresses.Without(bound); len(missing) > 0 && !bound.IsLoopback() {
@@ -99,11 +106,11 @@ func (s *Server) unservedNow(e endpoint) []problem.Problem {
 
 // UnservedNodePort checks a group's node port for a command, given the port of the server.
 func UnservedNodePort(g config.Group, node string, port uint16) []problem.Problem {
-	s := Server{node: node, group: cmp.Or(g.Reads, g.Name)}
+	s := coverage{node: node, group: cmp.Or(g.Reads, g.Name)}
 	return s.unservedNow(nodePortOf(g, port))
 }
 
-func (s *Server) unservedProblem(e endpoint, missing exposure.Set) problem.Problem {
+func (s coverage) unservedProblem(e endpoint, missing exposure.Set) problem.Problem {
 	p := s.notListening(e.group, missing)
 	if p.Device = missing.String(); e.nodePort != 0 {
 		p.Code = problem.NodePortUnserved
@@ -113,7 +120,7 @@ func (s *Server) unservedProblem(e endpoint, missing exposure.Set) problem.Probl
 	return p
 }
 
-func (s *Server) notListening(group string, missing exposure.Set) problem.Problem {
+func (s coverage) notListening(group string, missing exposure.Set) problem.Problem {
 	return problem.Problem{
 		Code: problem.DatabaseNotListening, Group: group,
 		What:   fmt.Sprintf("the database server of %s on %s doesn't listen on %v", s.group, s.node, missing),
@@ -123,7 +130,7 @@ func (s *Server) notListening(group string, missing exposure.Set) problem.Proble
 }
 
 // disabledProblems are those of a server in which a setting has turned TCP off.
-func (s *Server) disabledProblems(setting string) (all []problem.Problem) {
+func (s coverage) disabledProblems(setting string) (all []problem.Problem) {
 	for _, e := range s.endpoints {
 		if e.port != s.port { // a proxy may use the Unix socket
 			continue

@@ -116,6 +116,8 @@ func balanced(conf config.Config, port uint16) (all []netip.Addr) {
 	return all
 }
 
+func (s *Server) coverage() coverage { return coverage{s.node, s.group, s.port, s.endpoints} }
+
 // readFacts asks the server and the kernel. It leaves out the clients.
 func (s *Server) readFacts(ctx context.Context) (f exposure.Facts, l database.Listening, err error) {
 	f = exposure.Facts{Ports: []uint16{s.port}, Cluster: s.cluster, Required: s.required}

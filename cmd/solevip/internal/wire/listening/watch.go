@@ -87,7 +87,7 @@ func (w *Watcher) check(ctx context.Context) {
 		found = append(found, w.judge(ctx, p)...)
 	}
 	if w.refreshDisabled(ctx, len(sockets) == 0 && err2 == nil); w.disabled != "" && w.isSetUp(ctx) {
-		found = append(found, w.server.disabledProblems(w.disabled)...)
+		found = append(found, w.server.coverage().disabledProblems(w.disabled)...)
 	}
 	for i := range found {
 		found[i].Node, found[i].Group = w.server.node, cmp.Or(found[i].Group, w.server.group)
@@ -204,11 +204,11 @@ func (w *Watcher) judge(ctx context.Context, p *exposure.Policy) []problem.Probl
 		return nil
 	}
 	command := problem.Solevip("db", "init", s.group)
-	switch unserved := s.unserved(f.Bound); {
+	switch unserved := s.coverage().unserved(f.Bound); {
 	case len(unserved) > 0:
 		return unserved
 	case len(f.Missing()) > 0: // the address for replication
-		return []problem.Problem{s.notListening(s.group, f.Missing())}
+		return []problem.Problem{s.coverage().notListening(s.group, f.Missing())}
 	case f.LacksFilter():
 		const what = "the database server of %s is reachable at every address of %s, and the cluster needs only %v"
 		return []problem.Problem{{
