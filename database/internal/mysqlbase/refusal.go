@@ -140,7 +140,23 @@ func (h *Host) sampleLogins(ctx context.Context, c *sql.Conn) (s refusal.Sample,
 			s.Clients = append(s.Clients, id)
 		}
 	}
+	s.Internal = countCleanups(ctx, c)
 	return s, cmp.Or(err1, err2)
+}
+
+// countCleanups estimates how often a MariaDB replica has cleaned mysql.gtid_slave_pos, each time in a
+// new thread. It is 0 on MySQL, and after an error.
+func countCleanups(ctx context.Context, c *sql.Conn) (applied int64) {
+	rows, _ := read(ctx, c, "SELECT 1 /*M! , @@gtid_slave_pos AS position, @@gtid_cleanup_batch_size AS batch */")
+	if len(rows) == 0 {
+		return 0
+	}
+	for gtid := range strings.SplitSeq(rows[0]["position"], ",") {
+		sequence, _ := strconv.ParseInt(gtid[strings.LastIndexByte(gtid, '-')+1:], 10, 64)
+		applied += sequence
+	}
+	batch, _ := strconv.ParseInt(rows[0]["batch"], 10, 64)
+	return applied / max(batch, 1)
 }
 
 // startsWithoutInitConnect reports whether the option files are known not to set init_connect. The

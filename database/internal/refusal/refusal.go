@@ -19,6 +19,8 @@ type Sample struct {
 	// Connections counts all attempts to connect, and so is the newest session's number. Own counts
 	// those of this daemon.
 	Connections, Own int64
+	// Internal counts the server's own brief threads, which take a number too. It may jump.
+	Internal int64
 	// Aborted counts the sessions that ended with an error, as after a failed init_connect. Denied
 	// counts the attempts that failed earlier.
 	Aborted, Denied int64
@@ -39,6 +41,7 @@ type Evidence struct {
 	// the same, so a rise counts if two samples in a row have it.
 	admitted, mostAdmitted int64
 	admittedAt             time.Time
+	internal               int64 // since the first sample
 }
 
 // Weigh takes the next sample, and returns the worst result that the evidence supports.
@@ -46,12 +49,15 @@ func (e *Evidence) Weigh(s Sample) dbstate.LoginResult {
 	last := e.last
 	if e.samples, e.last = e.samples+1, s; e.samples == 1 {
 		e.first = s
+	} else if threads := s.Internal - last.Internal; threads > 0 && threads <= s.others()-last.others() {
+		e.internal += threads
 	}
 	// The other members' probes are refused too, until those members learn of the first result.
 	if e.samples > 2 && s.Aborted > last.Aborted && s.others() > last.others() {
 		e.refused = true
 	}
 	admitted := s.others() - e.first.others() - (s.Aborted - e.first.Aborted) - (s.Denied - e.first.Denied)
+	admitted -= e.internal
 	for _, id := range s.Remote {
 		if id > e.first.Connections {
 			admitted--

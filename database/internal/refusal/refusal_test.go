@@ -18,6 +18,10 @@ func TestWhatTheEvidenceSupports(t *testing.T) {
 		"old sessions end":    {func(s *Sample, _ int) { s.Aborted++ }, dbstate.MayRefuse},
 		"a port is scanned":   {func(s *Sample, _ int) { s.Connections++; s.Denied++ }, dbstate.MayRefuse},
 		"brief logins work":   {func(s *Sample, _ int) { s.Connections += 5 }, dbstate.MayRefuse},
+		"clients are refused beside the server's own threads": {func(s *Sample, _ int) {
+			refuse(s)
+			s.Connections, s.Internal = s.Connections+3, s.Internal+3
+		}, dbstate.RefusesUntilRestart},
 		"only an early probe is refused": {func(s *Sample, round int) {
 			if round == 1 {
 				refuse(s)
