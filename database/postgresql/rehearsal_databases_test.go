@@ -72,6 +72,10 @@ func TestARehearsalLogsInWithTheLibrariesOfEachDatabaseAndRole(t *testing.T) {
 	a.do("ALTER ROLE app SET session_preload_libraries = './extra/audit', plpgsql")
 	searchAgain(a, b)
 	drivertest.Passes(t, b)
+
+	a.do(`ALTER ROLE app SET local_preload_libraries = E'one\nwork_mem=two'`) // a single name
+	searchAgain(a, b)
+	drivertest.Finds(t, b, problem.ClientRefused, "work_mem=two")
 }
 
 func TestARehearsalFindsMissingLocalesAndDictionaries(t *testing.T) {

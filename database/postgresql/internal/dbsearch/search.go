@@ -6,6 +6,7 @@ package dbsearch
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -48,7 +49,8 @@ type Search struct {
 	results map[target]*result
 }
 
-// target is one login. Its settings are the lines of pg_db_role_setting that load libraries.
+// target is one login. Its settings are the lines of pg_db_role_setting that load libraries, as a JSON
+// array. Any role may set its local_preload_libraries, so a line may contain any separator.
 type target struct{ database, role, settings string }
 
 type result struct {
@@ -70,7 +72,7 @@ const targetsQuery = `WITH s AS (SELECT setdatabase, setrole, line FROM pg_db_ro
 		WHERE r.oid = setrole AND rolcanlogin
 			AND (d.oid = setdatabase OR setdatabase = 0 AND datname = current_database()))
 	SELECT datname, datistemplate, CASE WHEN role <> 0 THEN pg_get_userbyid(role) END AS role,
-		(SELECT string_agg(line, E'\n' ORDER BY setrole <> 0, setdatabase <> 0, line) FROM s
+		(SELECT json_agg(line ORDER BY setrole <> 0, setdatabase <> 0, line) FROM s
 			WHERE setdatabase IN (0, db) AND setrole IN (0, role)) AS settings
 	FROM t JOIN d ON d.oid = db ORDER BY 1, 3 NULLS FIRST;
 SELECT current_setting('log_connections') !~* '^(|off|false|no|0)$' AS logged`
@@ -159,8 +161,10 @@ func (r *result) pause(every time.Duration) time.Duration {
 }
 
 func (t target) parseSettings() map[string]string {
+	var lines []string
+	_ = json.Unmarshal([]byte(t.settings), &lines) // it is empty without settings
 	settings := map[string]string{}
-	for line := range strings.SplitSeq(t.settings, "\n") {
+	for _, line := range lines {
 		if name, value, is := strings.Cut(line, "="); is {
 			settings[name] = value
 		}
