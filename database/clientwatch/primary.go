@@ -13,8 +13,12 @@ import (
 const (
 	// censusLimit is how long the server may take to list its sessions.
 	censusLimit = 5 * time.Second
-	// A search lists the sessions every searchEvery, until the next sample at most.
-	searchEvery = time.Millisecond
+	// A search lists the sessions until the next sample at most. After each listing it rests
+	// searchRest times as long as that took, and at least searchEvery.
+	searchRest, searchEvery = 3, time.Millisecond
+	// Searches may list sessions for searchBurst, and after that for one part in searchShare of the
+	// time. Without this limit, a steady stream of new clients would keep them going.
+	searchBurst, searchShare = 8 * time.Second, 100
 	// reopenAfter is the pause after the kernel has refused to report sockets.
 	reopenAfter = 10 * time.Second
 )
@@ -32,13 +36,15 @@ func (w *Watcher) track(ctx context.Context, k Keeper, at Place) {
 	}
 	defer sockets.Close()
 	t := clients.NewTracker(k.Clock(), w.o.Entries, w.List().Clients)
+	var repaidAt time.Duration // when the searches so far have shrunk to their share
 	for ctx.Err() == nil && k.Place() == at {
 		if err := w.sample(ctx, k, t, sockets); err != nil && ctx.Err() == nil {
 			w.o.Log.Debug("the clients could not be listed", "error", err)
 		}
-		next := k.Clock() + clients.SampleEvery
-		if t.BeginSearch(k.Clock()) {
-			search(ctx, k, t, next)
+		now := k.Clock()
+		next := now + clients.SampleEvery
+		if repaidAt-now < searchShare*searchBurst && t.BeginSearch(now) {
+			repaidAt = max(repaidAt, now) + searchShare*search(ctx, k, t, next)
 		}
 		sleep.For(ctx, next-k.Clock())
 	}
@@ -71,13 +77,19 @@ func (w *Watcher) sample(ctx context.Context, k Keeper, t *clients.Tracker, sock
 	return err
 }
 
-// search tries to see a session that lasts only for milliseconds.
-func search(ctx context.Context, k Keeper, t *clients.Tracker, end time.Duration) {
+// search tries to see a session that lasts only for milliseconds. It returns how long its listings took.
+func search(ctx context.Context, k Keeper, t *clients.Tracker, end time.Duration) (spent time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, censusLimit)
 	defer cancel()
-	for k.Clock() < end && sleep.For(ctx, searchEvery) {
-		if c, err := k.Census(ctx, false); err != nil || t.Catch(c.Sessions) {
-			return
+	for rest := searchEvery; k.Clock()+rest < end && sleep.For(ctx, rest); {
+		began := k.Clock()
+		c, err := k.Census(ctx, false)
+		isOver := err != nil || t.Catch(c.Sessions)
+		took := k.Clock() - began
+		if spent += took; isOver {
+			break
 		}
+		rest = max(searchEvery, searchRest*took)
 	}
+	return spent
 }
