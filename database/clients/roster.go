@@ -89,7 +89,8 @@ func (r roster) list(now time.Duration) (all []dbstate.Client) {
 	}
 	for _, same := range byOrigin {
 		for _, c := range same {
-			if !slices.ContainsFunc(same, func(other dbstate.Client) bool { return saysMore(other, c) }) {
+			isComplete := c.User != "" && c.Database != "" // a pooler may have thousands of those
+			if isComplete || !slices.ContainsFunc(same, func(other dbstate.Client) bool { return saysMore(other, c) }) {
 				all = append(all, c)
 			}
 		}
