@@ -60,6 +60,7 @@ type result struct {
 	found []dbstate.Finding
 	// failures counts the attempts in a row that the server has refused.
 	failures int
+	misses   int   // attempts without a verdict since the last search, as after a timeout or a crash
 	err      error // why the last attempt has no result
 }
 

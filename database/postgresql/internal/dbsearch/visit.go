@@ -19,16 +19,20 @@ import (
 	"github.com/solevip/solevip/internal/text/printable"
 )
 
-// visitTime is long enough for a slow login, and ends within the rehearsal's own limit.
-const visitTime = 15 * time.Second
+const (
+	// visitTime is long enough for a slow login, and ends within the rehearsal's own limit.
+	visitTime = 15 * time.Second
+	// maxMisses is how many visits in a row may end without a verdict before a pass no longer counts.
+	maxMisses = 3
+)
 
 var (
 	errQueued  = errors.New("other databases come first")
 	errTooSlow = errors.New("the login or the search took too long")
 )
 
-// visit keeps the last result if the server is full or busy. A refusal counts only the second time,
-// because the database may just have been dropped.
+// visit keeps the last result while the server is full, and for a few times if it is busy. A refusal
+// counts only the second time, because the database may just have been dropped.
 func (r *result) visit(ctx context.Context, server Server, t target) {
 	ctx, cancel := context.WithTimeoutCause(ctx, visitTime, errTooSlow)
 	defer cancel()
@@ -48,10 +52,14 @@ func (r *result) visit(ctx context.Context, server Server, t target) {
 	}
 	switch refused := findLastingError(err); {
 	case err == nil:
-		r.done, r.found, r.failures = true, found, 0
+		r.done, r.found, r.failures, r.misses = true, found, 0, 0
 	case refused != nil:
 		if r.failures++; r.failures > 1 {
 			r.done, r.found = true, describeRefusal(t, refused, loggedIn, server.Standby)
+		}
+	case server.Standby && len(r.found) == 0 && !kept.Full(err):
+		if r.misses++; r.misses > maxMisses {
+			r.done = false
 		}
 	}
 }
