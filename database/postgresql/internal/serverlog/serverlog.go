@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/internal/private"
@@ -47,7 +48,8 @@ func MarkEnd(data datadir.Dir, postmaster int) Mark {
 var (
 	fatal        = regexp.MustCompile(`\b(FATAL|PANIC): .*`)
 	startupEnded = regexp.MustCompile(`startup process \(PID (\d+)\)`)
-	quoted       = regexp.MustCompile(`".*"|".*`)
+	// quoted knows the quotation marks of every lc_messages.
+	quoted = regexp.MustCompile(`".*"|[\p{Pi}\p{Pf}„].*[\p{Pi}\p{Pf}]|["\p{Pi}\p{Pf}„].*`)
 )
 
 // Explain puts the server's last FATAL since the mark before an error, whose middle the ledger may
@@ -57,8 +59,15 @@ func (m Mark) Explain(err error) error {
 	if message == "" {
 		return fmt.Errorf("%w; see the PostgreSQL log", err)
 	}
-	public := printable.Line(quoted.ReplaceAllString(message, `"..."`))
-	return private.Attach(fmt.Errorf("the server logged %s; %w", public, err), private.New(message))
+	return private.Attach(fmt.Errorf("the server logged %s; %w", hideQuoted(message), err), private.New(message))
+}
+
+// hideQuoted first drops the rest of a message that isn't UTF-8, because its marks are unknown.
+func hideQuoted(message string) string {
+	if end := strings.IndexRune(message, utf8.RuneError); end >= 0 {
+		message = message[:end] + `"`
+	}
+	return printable.Line(quoted.ReplaceAllString(message, `"..."`))
 }
 
 func (m Mark) readRest() string {
