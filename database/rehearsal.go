@@ -15,7 +15,7 @@ func (k *Keeper) startRehearsal(ctx context.Context) {
 		defer cancel()
 		var list clients.List
 		if k.o.Clients != nil {
-			list = k.o.Clients.List()
+			list, e.IsCutOff = k.o.Clients.List(), k.o.Clients.IsCutOff()
 		}
 		e.Clients, e.PrimaryLacks = list.Digest(), list.Lacks
 		if e.Found, e.Err = k.o.Server.Rehearse(ctx, list.Clients); e.Err == nil && k.o.Clients != nil {

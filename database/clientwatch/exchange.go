@@ -19,6 +19,8 @@ const (
 	answerWithin = 25 * time.Second
 	// The pause after a failed request doubles up to longestRetry. Release 0.5.0 has no list at all.
 	longestRetry = 8 * time.Second
+	// cutOffAfter is how long requests may fail before [Watcher.IsCutOff] says so.
+	cutOffAfter = time.Minute
 	// maxAddrs limits [clients.List.Members].
 	maxAddrs = 256
 )
@@ -86,16 +88,22 @@ func (w *Watcher) follow(ctx context.Context, k Keeper, at Place) {
 		for k.awaitPlace(ctx) && k.Place() == at {
 		}
 	})
-	for pause := placeEvery; ctx.Err() == nil; sleep.For(ctx, pause) {
+	defer w.isCutOff.Store(false)
+	for pause, answeredAt := placeEvery, k.Clock(); ctx.Err() == nil; sleep.For(ctx, pause) {
 		fetched, err := w.fetch(ctx, at.Primary)
+		w.isCutOff.Store(err != nil && k.Clock()-answeredAt > cutOffAfter)
 		if err != nil {
 			pause = min(2*pause, longestRetry)
 			continue
 		}
-		pause = placeEvery
+		pause, answeredAt = placeEvery, k.Clock()
 		w.update(k, func(l *clients.List) { *l = fetched })
 	}
 }
+
+// IsCutOff reports whether this replica keeps failing to fetch the list. It also does while the
+// primary is down, or runs release 0.5.0.
+func (w *Watcher) IsCutOff() bool { return w.isCutOff.Load() }
 
 func (w *Watcher) fetch(ctx context.Context, primary string) (clients.List, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*answerWithin)

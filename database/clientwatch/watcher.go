@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/solevip/solevip/database/clients"
@@ -59,7 +60,8 @@ type Place struct {
 
 // Watcher belongs to one group on one member.
 type Watcher struct {
-	o Options
+	o        Options
+	isCutOff atomic.Bool
 
 	mu   sync.Mutex
 	list clients.List // to be rehearsed here

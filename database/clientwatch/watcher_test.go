@@ -153,3 +153,23 @@ func TestAPrimaryWithoutAListIsAskedRarely(t *testing.T) {
 		}
 	})
 }
+
+func TestAReplicaIsCutOffWhileItsRequestsKeepFailing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var works atomic.Bool
+		replica := start(t, new([]byte), Place{Primary: "db1"},
+			func(context.Context, string, clients.Request) (clients.List, error) {
+				if works.Load() {
+					return clients.List{}, nil
+				}
+				return clients.List{}, errors.New("connection refused")
+			})
+		steps := []struct{ works, want bool }{{false, false}, {false, true}, {true, false}, {false, false}}
+		for i, step := range steps {
+			works.Store(step.works)
+			if time.Sleep(40 * time.Second); replica.IsCutOff() != step.want {
+				t.Errorf("after step %d, IsCutOff is %v", i, !step.want)
+			}
+		}
+	})
+}

@@ -42,6 +42,7 @@ func (r *rehearsalState) keepFindings(e Rehearsed, isPrimary bool) {
 	}
 	r.findings = append(own, shared...)[:min(len(e.Found), maxFindings)]
 	r.clients, r.primaryLacks, r.uncompared, r.unconfirmed = e.Clients, e.PrimaryLacks, uncompared, unconfirmed
+	r.isCutOff = e.IsCutOff
 }
 
 // noteClientsOfPrimary follows the ledger. A primary of release 0.5.0 serves without a report, and

@@ -86,6 +86,8 @@ type (
 		// Clients is the digest of the list of clients. On a replica, PrimaryLacks came with it.
 		Clients      string
 		PrimaryLacks []string
+		// IsCutOff says that this replica keeps failing to fetch the primary's list.
+		IsCutOff bool
 	}
 	// ClientsListed brings the digest of the clients that must be rehearsed. It doesn't use the time.
 	ClientsListed struct{ Digest string }

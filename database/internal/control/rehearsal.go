@@ -10,6 +10,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/proof"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Every member rehearses a takeover on its own server. The primary does too, because it needs the
@@ -32,7 +33,7 @@ const (
 // rehearsalState is what the machine remembers of the rehearsals on this server.
 type rehearsalState struct {
 	running     bool
-	serverStart string // the server's [dbstate.State.Started], to which the next eight fields belong
+	serverStart string // the server's [dbstate.State.Started], to which the next nine fields belong
 	nextAt      time.Duration
 	foundAt     time.Duration // of the findings
 	findings    []dbstate.Finding
@@ -40,6 +41,7 @@ type rehearsalState struct {
 	// clients is the digest of the list that was rehearsed, and primaryLacks came with that list.
 	clients      string
 	primaryLacks []string
+	isCutOff     bool
 	// uncompared has the Needs that came with new clients, until the counterpart has rehearsed those.
 	uncompared []string
 	// unconfirmed has a replica's other new Needs, until its next rehearsal. A statement such as DROP
@@ -117,6 +119,11 @@ func (m *Machine) summarizeRehearsal() (report proof.Rehearsal, problems []dbsta
 		return report, nil
 	}
 	report.Done, report.Clients = true, r.clients
+	if theirs := m.findCounterpart().Rehearsal.Clients; r.isCutOff && theirs != "" && theirs != r.clients {
+		report.Pending = "the list of clients to rehearse can't be fetched from the primary's cluster.port"
+	}
+	// A standby of release 0.5.0, or one without cluster.tls, shares no finding about a client.
+	isAlone := r.clients != "" && r.counterpartReport.Clients == ""
 	for _, f := range r.findings {
 		// A missing table or library counts only if the counterpart is known to have it.
 		stepFails := f.Needs == ""
@@ -133,7 +140,8 @@ func (m *Machine) summarizeRehearsal() (report proof.Rehearsal, problems []dbsta
 				report.Pending = "waiting for the primary's rehearsal"
 			}
 			isShared := strings.Contains(r.counterpartReport.Lacks, hash) || slices.Contains(r.primaryLacks, f.Needs)
-			if isShared || m.ledger.isPrimary() && (!f.Warns || slices.Contains(r.uncompared, f.Needs)) {
+			isUncompared := slices.Contains(r.uncompared, f.Needs) || isAlone && f.Code == problem.ClientRefused
+			if isShared || m.ledger.isPrimary() && (!f.Warns || isUncompared) {
 				continue
 			}
 			if f.Warns && slices.Contains(r.unconfirmed, f.Needs) {

@@ -37,6 +37,7 @@ import (
 //	proved                the driver has proved a standby, which is now proposed to the ledger
 //	rehearsed [error|step|table]  end the rehearsal, without a result or with such a finding
 //	rehearsed [shared] client     the same for the list "a", with a refusal that the primary may share
+//	rehearsed admitted|cut off    the list "a" passes; "cut off" adds that no newer one can be fetched
 //	listed DIGEST         the list of clients has changed
 //	replay                begin a promotion, which stays in the replay of the received log
 //	restart               restart the daemon, which keeps only the note in the data directory
@@ -151,6 +152,7 @@ func (p *player) play(line string) {
 		p.step(Began{Restarting})
 	case "rehearsed":
 		refused := []dbstate.Finding{{Problem: dbstate.Problem{Text: "a client is refused"}, Needs: "rule"}}
+		refused[0].Code = problem.ClientRefused
 		p.step(map[string]Rehearsed{
 			"error": {Err: errors.New("no response")},
 			"step":  {Found: []dbstate.Finding{{Problem: dbstate.Problem{Text: "a step is refused"}}}},
@@ -158,6 +160,8 @@ func (p *player) play(line string) {
 
 			"client":        {Clients: "a", Found: refused},
 			"shared client": {Clients: "a", Found: refused, PrimaryLacks: []string{"rule"}},
+			"admitted":      {Clients: "a"},
+			"cut off":       {Clients: "a", IsCutOff: true},
 		}[rest])
 	case "listed":
 		p.step(ClientsListed{rest})
