@@ -33,9 +33,9 @@ func TestMemberTable(t *testing.T) {
 				})
 			}
 			resume := b.freeConnections() // a full server is not healthy
-			b.await("the healthy replica is named only in its row", func() bool {
+			b.await("the healthy replica is named only in its row and its comparison", func() bool {
 				out, _ := b.ask("arb", "db", "status")
-				return strings.Count(out, replica) == 1
+				return strings.Count(strings.Replace(out, "data on "+replica+": ", "", 1), replica) == 1
 			})
 			resume()
 			b.lagsByMegabytes(primary, standby, kind)
