@@ -30,7 +30,9 @@ func (w *Watcher) track(ctx context.Context, k Keeper, at Place) {
 	w.update(k, func(l *clients.List) { l.Lacks, l.Terms, l.Members = nil, nil, addAddrs(l.Members, w.o.Own()) })
 	sockets, err := w.o.Open()
 	if err != nil {
-		w.o.Log.Debug("the clients' connections can't be watched", "error", err)
+		w.warnOnce.Do(func() {
+			w.o.Log.Warn("the clients can't be listed, so they are neither rehearsed nor awaited", "error", err)
+		})
 		sleep.For(ctx, reopenAfter)
 		return
 	}

@@ -3,8 +3,8 @@ package dbstate
 import "net/netip"
 
 // Client is one way in which an application reaches the primary at a VIP or a node port. It has no
-// password, and never reaches the ledger. A session that ends too soon for the server to show it
-// leaves only its address, so User and Database may be empty.
+// password, and reaches the ledger only in the text of a failed rehearsal. A session that ends too soon
+// for the server to show it leaves only its address, so User and Database may be empty.
 type Client struct {
 	Addr netip.Addr `json:"addr"`
 	// Local is where the server gets its connections: a VIP, or the private address of a node port.
