@@ -1,6 +1,7 @@
 package arbiter
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -84,5 +85,28 @@ func TestOnlyALedgerThatKnowsFailoversGetsOne(t *testing.T) {
 		if (Record{Version: OldestVersion}).Readable(move) == nil || (Record{Version: Version}).Readable(move) != nil {
 			t.Errorf("%+v should need version %d", request, withFailovers)
 		}
+	}
+}
+
+func TestManyFailedChecksFitIntoABeat(t *testing.T) {
+	report := func(name string) Node {
+		checks := slices.Repeat([]FailedCheck{{Name: name, Why: "connection refused", Weighted: true}}, 64)
+		checks[0].Replica = true
+		failed := map[string][]FailedCheck{}
+		for i := range 1000 {
+			failed[fmt.Sprintf("web%03d", i)] = checks
+		}
+		n := Node{Ranks: Ranks(nil, failed)}
+		if len(n.Ranks) > 140<<10 {
+			t.Errorf("with names of %d bytes, the text has %d", len(name), len(n.Ranks))
+		}
+		return n
+	}
+	report(strings.Repeat("x", maxWhy))
+	n := report("http http://127.0.0.1:8080/healthz")
+	if first, last := n.FailedChecks("web000"), n.FailedChecks("web999"); len(first) != 64 || len(last) != 1 {
+		t.Errorf("the first group reports %d checks, and the last one %d", len(first), len(last))
+	} else if last[0].Replica {
+		t.Error("a healthy replica hides the checks that fail")
 	}
 }

@@ -23,10 +23,18 @@ const checksSuffix = " checks"
 // failedCheckFields is how many fields of that line describe one check.
 const failedCheckFields = 4
 
+// A beat that outgrows a request renews no lease. So once the text has allChecksUpTo bytes, a group
+// reports only one check, and from anyCheckUpTo on it reports none.
+const allChecksUpTo, anyCheckUpTo = 16 << 10, 128 << 10
+
 // writeFailedChecks writes a group's line, if it needs one. fit shortens a reason.
 func writeFailedChecks(out *strings.Builder, group string, all []FailedCheck, fit func(string) string) {
-	if len(all) == 0 {
+	if len(all) == 0 || out.Len() > anyCheckUpTo {
 		return
+	}
+	if out.Len() > allChecksUpTo {
+		first := max(0, slices.IndexFunc(all, func(c FailedCheck) bool { return !c.Replica }))
+		all = all[first : first+1]
 	}
 	out.WriteString(group + checksSuffix)
 	for _, c := range all {
