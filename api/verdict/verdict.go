@@ -11,10 +11,15 @@ import (
 // Of is the verdict on a group.
 func (c *Cluster) Of(g *Group) api.Verdict { return withHolderChecks(g, c.ofFailover(g)) }
 
+// routineCauses prevent a failover and page nobody at first, so they must not hide a holder's check.
+var routineCauses = []problem.Code{
+	problem.NodeOutOfService, problem.Maintenance, problem.OnlyMember, problem.FenceLocked,
+}
+
 // withHolderChecks takes the ✓ from a holder whose health check fails. That is no proof of an outage.
 func withHolderChecks(g *Group, v api.Verdict) api.Verdict {
 	i := slices.IndexFunc(g.Members, func(m Member) bool { return m.Name == v.UpOn && !m.FailingCheck.IsZero() })
-	if i < 0 || v.State == api.StateNoFailover {
+	if i < 0 || v.State == api.StateNoFailover && !slices.Contains(routineCauses, v.Cause.Code) {
 		return v
 	}
 	return because(api.StateNoFailover, v.UpOn, Cause{Problem: g.Members[i].FailingCheck})

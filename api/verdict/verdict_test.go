@@ -77,6 +77,10 @@ func primaryLacksVIP(w *world) {
 	})
 }
 
+func holderFailsCheck(w *world) {
+	w.Members[0].FailingCheck = problem.NewCheckFailing("orders", "db1", "app", "refused")
+}
+
 func probeFails(w *world) {
 	w.Unanswered = problem.Problem{
 		Code: problem.DatabaseUnanswered, Node: "db1", What: "db2 gets no answer", Remedy: "open the port",
@@ -107,6 +111,7 @@ const (
 	ready      = "✓ orders is up on db1; db2 can take over"
 	noFailover = "! orders is up on db1; no failover is possible: "
 	down       = "✕ orders is down: "
+	checkFails = "! orders is up on db1, but the health check 'app' fails on db1: refused"
 	cantTell   = "? can't tell whether orders is up: "
 )
 
@@ -121,6 +126,10 @@ var verdicts = []struct {
 	{[]change{probeFails}, problem.DatabaseUnanswered, cantTell + "db2 gets no answer"},
 	{[]change{probeFails, primaryLacksVIP}, problem.DatabaseNotListening, down + "db1 doesn't listen on the VIP"},
 	{[]change{probeFails, expiredOn("arb")}, problem.CertificateInvalid, noFailover + "the certificate of arb expired"},
+	{[]change{holderFailsCheck, maintenance}, problem.CheckFailing, checkFails},
+	{[]change{holderFailsCheck, node("db2", func(n *Node) { n.OutOfService = "ann: patches" })},
+		problem.CheckFailing, checkFails},
+	{[]change{holderFailsCheck, noPath}, problem.FencePathBroken, noFailover + "db2 can't fence db1"},
 	{[]change{leased, noPath, maintenance}, "", ready},
 	{[]change{noPath, func(w *world) { w.Watched = true }}, "", ready},
 	{[]change{third, noPath}, "", "✓ orders is up on db1; db3 can take over"},
