@@ -50,8 +50,8 @@ type Failback struct {
 // Pin says that an operator has chosen a holder.
 type Pin struct {
 	Node string `json:"node,omitempty"`
-	// Failing counts the checks with a weight that failed at a forced switchover, and have not passed
-	// since. The holder lowers it.
+	// Failing counts the checks with a weight that failed at a forced switchover, or one that
+	// promotes a replica, and have not passed since. The holder lowers it.
 	Failing int `json:"failing,omitempty"`
 }
 

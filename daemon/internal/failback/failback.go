@@ -86,7 +86,7 @@ func (f Facts) Pinned() bool { return f.State.Pin.Node != "" && f.State.Pin.Node
 func (f Facts) Suspended() bool { return f.State.Suspended.Node != "" }
 
 // PinFor is the pin of an operator's switchover to a member. It is zero for the member that would
-// keep the group anyway. Only a forced one accepts the checks that fail there.
+// keep the group anyway. A forced one accepts the checks that fail there.
 func (f Facts) PinFor(member string, forced bool) arbiter.Pin {
 	outranked := func(other string) bool {
 		return f.Config.Priority[other] > f.Config.Priority[member] || f.Outranks(other, member)

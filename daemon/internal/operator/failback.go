@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/solevip/solevip/api"
@@ -114,9 +115,13 @@ func (f Failback) Run(ctx context.Context) (err error) {
 	return err
 }
 
-// pinFor is the pin of an operator's switchover of a group.
+// pinFor is the pin of an operator's switchover of a group. A check for the primary passes only a while
+// after the move has promoted its server, so the pin accepts it. Or the group would fail over at once.
 func pinFor(cl *snapshot.Cluster, g *snapshot.Group, to string, forced bool) arbiter.Pin {
-	return failback.FactsOf(cl, g.Name, g.Config, time.Now()).PinFor(to, forced)
+	f := failback.FactsOf(cl, g.Name, g.Config, time.Now())
+	isReplica := func(c arbiter.FailedCheck) bool { return c.Replica }
+	promotes := to != f.Holder && slices.ContainsFunc(cl.Record.Nodes[to].FailedChecks(g.Name), isReplica)
+	return f.PinFor(to, forced || promotes)
 }
 
 // resumeFailback ends a group's pin, suspension and back-off. It moves nothing itself.

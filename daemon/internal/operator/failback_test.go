@@ -45,3 +45,18 @@ func TestOnlyALogicalSlotKeepsAGroupOnFailingChecks(t *testing.T) {
 		})
 	}
 }
+
+func TestAPinAcceptsTheCheckOfAReplicaThatTheMovePromotes(t *testing.T) {
+	for replica, accepted := range map[bool]int{true: 1, false: 0} {
+		snap := threeMembers(func(*proof.Facts, *arbiter.Node) {})
+		g, target := snap.Group("db"), snap.Cluster.Record.Nodes["db2"]
+		g.Config.Preempt, g.Config.Weighted, g.Config.Members = true, true, []string{"db1", "db2"}
+		g.Config.Priority = map[string]uint8{"db1": 100, "db2": 90}
+		target.Ranks = arbiter.Ranks(map[string]arbiter.Rank{"db": {Priority: 40, Failing: 1}},
+			map[string][]arbiter.FailedCheck{"db": {{Name: "writable", Weighted: true, Replica: replica}}})
+		snap.Cluster.Record.Nodes["db2"] = target
+		if pin := pinFor(snap.Cluster, g, "db2", false); pin != (arbiter.Pin{Node: "db2", Failing: accepted}) {
+			t.Errorf("replica %t: the pin is %+v", replica, pin)
+		}
+	}
+}
