@@ -132,3 +132,22 @@ func TestAWeightMovesNothingForAServiceStoppedInMaintenance(t *testing.T) {
 		c.await("db2 announces db", 30*time.Second)
 	})
 }
+
+func TestAMaintenanceExcusesNoWeightInAGroupWithoutServices(t *testing.T) {
+	story(t, func(t *testing.T, c *cluster) {
+		services := c.checkedByHolder()
+		c.checks = func(node string) []daemon.Check {
+			o := health.Options{
+				Name: "redis", Interval: time.Second, Timeout: time.Second, Fall: 2, Rise: 1, Weight: -150,
+			}
+			made, err := health.NewHolderOnly(o, services[node])
+			c.want("check", err, nil)
+			return []daemon.Check{made}
+		}
+		c.alter = func(_ string, o *daemon.Options) { o.Groups[0].Preempt, o.Groups[0].Weighted = true, true }
+		c.held()
+		c.want("maintenance", c.maintenance(time.Hour), nil)
+		services["db1"].set(errCrashed)
+		c.await("db2 announces db", 30*time.Second)
+	})
+}
