@@ -62,6 +62,7 @@ type Place struct {
 type Watcher struct {
 	o        Options
 	isCutOff atomic.Bool
+	warnOnce sync.Once
 
 	mu   sync.Mutex
 	list clients.List // to be rehearsed here
