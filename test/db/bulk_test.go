@@ -237,6 +237,7 @@ func (w bulkWork) cancelAndFailOver() {
 	}
 	w.must(w.Cut(w.FromPeers(w.primary)...))
 	w.await("the standby takes over", func() bool { return w.databaseStatus("arb").Primary == w.standby })
+	w.opens(w.standby) // the promotion ends all sessions
 	if len(done) > 0 && <-done == nil {
 		w.t.Error("the cancelled commit was acknowledged")
 	}
