@@ -7,6 +7,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/mysqlblocks"
+	"github.com/solevip/solevip/database/internal/mysqlclients"
 	"github.com/solevip/solevip/database/locate"
 )
 
@@ -44,6 +45,7 @@ func New(o Options) (*Server, error) {
 		InitUnsaved:   "SELECT 1 FROM information_schema.system_variables WHERE variable_name = 'INIT_CONNECT' AND global_value_origin = 'SQL'",
 
 		OffersTLS: "SELECT 1 FROM DUAL WHERE @@have_ssl = 'YES'", UnblockHosts: mysqlblocks.FlushMariaDBHosts,
+		Dialect:               mysqlclients.MariaDB,
 		VerifiesOnlyByAddress: true,
 	}, &o)
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/mysqlblocks"
+	"github.com/solevip/solevip/database/internal/mysqlclients"
 	"github.com/solevip/solevip/database/internal/relaysync"
 	"github.com/solevip/solevip/database/locate"
 )
@@ -42,6 +43,7 @@ func New(o Options) (*Server, error) {
 		OffersTLS: `SELECT 1 FROM performance_schema.tls_channel_status
 			WHERE channel = 'mysql_main' AND property = 'Enabled' AND value = 'Yes'`,
 		UnblockHosts: mysqlblocks.FlushMySQLHosts,
+		Dialect:      mysqlclients.MySQL,
 	}, &o)
 	if err != nil {
 		return nil, err

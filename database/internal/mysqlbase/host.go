@@ -13,6 +13,7 @@ import (
 
 	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/internal/confine"
+	"github.com/solevip/solevip/database/internal/mysqlclients"
 	"github.com/solevip/solevip/database/internal/mysqlverify"
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/internal/signals"
@@ -62,6 +63,7 @@ type Kind struct {
 	LoginSettings, InitUnsaved string
 	// OffersTLS returns a row if the server does. UnblockHosts lifts its blocks.
 	OffersTLS, UnblockHosts string
+	Dialect                 mysqlclients.Dialect
 	// VerifiesOnlyByAddress says that a replica requires TLS only if it checks the certificate's address.
 	VerifiesOnlyByAddress bool
 }

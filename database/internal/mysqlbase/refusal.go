@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/database/internal/mysqlclients"
 	"github.com/solevip/solevip/database/internal/refusal"
 	"github.com/solevip/solevip/database/internal/relaysync"
 	"github.com/solevip/solevip/database/local"
@@ -129,6 +130,7 @@ func (h *Host) sampleLogins(ctx context.Context, c *sql.Conn) (s refusal.Sample,
 	for _, r := range counters {
 		*into[r["variable_name"]], _ = strconv.ParseInt(r["value"], 10, 64)
 	}
+	var users []string
 	for _, r := range sessions {
 		if port, known := clientPort(r["host"]); known && port == 0 && r["user"] != "system user" {
 			continue
@@ -139,9 +141,20 @@ func (h *Host) sampleLogins(ctx context.Context, c *sql.Conn) (s refusal.Sample,
 		if isClient && slices.Contains([]string{"Sleep", "Query", "Execute"}, r["command"]) {
 			s.Clients = append(s.Clients, id)
 		}
+		if isClient {
+			users = append(users, r["user"])
+		}
 	}
+	s.HasSpared = mysqlclients.MaySkipInitConnect(ctx, testConn{c}, h.kind.Dialect, users)
 	s.Internal = countCleanups(ctx, c)
 	return s, cmp.Or(err1, err2)
+}
+
+// testConn is the connection of a test login.
+type testConn struct{ conn *sql.Conn }
+
+func (c testConn) Rows(ctx context.Context, query string, args ...any) ([]map[string]string, error) {
+	return read(ctx, c.conn, query, args...)
 }
 
 // countCleanups estimates how often a MariaDB replica has cleaned mysql.gtid_slave_pos, each time in a

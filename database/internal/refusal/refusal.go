@@ -13,6 +13,10 @@ import (
 // quietTime is how long no login may have worked before a restart.
 const quietTime = 30 * time.Second
 
+// refusalLasts is how long a refused login is evidence. It is well below the 30 s after which solevip
+// acts, so that a single refusal causes no move and no restart.
+const refusalLasts = 20 * time.Second
+
 // Sample is a server's counters and sessions at one test login.
 type Sample struct {
 	At time.Time
@@ -27,6 +31,9 @@ type Sample struct {
 	// Remote has the numbers of all TCP sessions and replication threads. Clients has those that are
 	// logged in and not solevip's.
 	Remote, Clients []int64
+	// HasSpared says that a client has a TCP session whose account may skip the statement. That client
+	// could log in again, however old its session is.
+	HasSpared bool
 }
 
 func (s Sample) others() int64 { return s.Connections - s.Own }
@@ -35,7 +42,7 @@ func (s Sample) others() int64 { return s.Connections - s.Own }
 type Evidence struct {
 	samples     int
 	first, last Sample
-	refused     bool
+	refusedAt   time.Time
 
 	// A login that ends between two samples shows only in the counters. One that is under way looks
 	// the same, so a rise counts if two samples in a row have it.
@@ -54,7 +61,7 @@ func (e *Evidence) Weigh(s Sample) dbstate.LoginResult {
 	}
 	// The other members' probes are refused too, until those members learn of the first result.
 	if e.samples > 2 && s.Aborted > last.Aborted && s.others() > last.others() {
-		e.refused = true
+		e.refusedAt = s.At
 	}
 	admitted := s.others() - e.first.others() - (s.Aborted - e.first.Aborted) - (s.Denied - e.first.Denied)
 	admitted -= e.internal
@@ -71,10 +78,10 @@ func (e *Evidence) Weigh(s Sample) dbstate.LoginResult {
 		return id > e.first.Connections && slices.Contains(last.Clients, id)
 	})
 	switch {
-	case survives:
+	case survives || s.HasSpared:
 		e.admittedAt = s.At
 		return dbstate.MayRefuse
-	case !e.refused:
+	case s.At.Sub(e.refusedAt) >= refusalLasts:
 		return dbstate.MayRefuse
 	case s.At.Sub(e.admittedAt) < quietTime: // it may be an administrator, so a switchover can still help
 		return dbstate.RefusesForGood

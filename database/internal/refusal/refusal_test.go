@@ -38,6 +38,19 @@ func TestWhatTheEvidenceSupports(t *testing.T) {
 				s.Remote, s.Clients = []int64{s.Connections}, []int64{s.Connections}
 			}
 		}, dbstate.MayRefuse},
+		"one client was refused a while ago": {func(s *Sample, round int) {
+			if round == 13 {
+				refuse(s)
+			}
+		}, dbstate.MayRefuse},
+		"some are refused beside an old session of a spared account": {func(s *Sample, _ int) {
+			refuse(s)
+			s.Remote, s.Clients, s.HasSpared = []int64{7}, []int64{7}, true
+		}, dbstate.MayRefuse},
+		"that session has just ended": {func(s *Sample, round int) {
+			refuse(s)
+			s.HasSpared = round < 17
+		}, dbstate.RefusesForGood},
 		"new ones are refused beside an old session": {func(s *Sample, _ int) {
 			refuse(s)
 			s.Remote, s.Clients = []int64{7}, []int64{7}
