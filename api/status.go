@@ -244,15 +244,21 @@ type Check struct {
 	// Replica says that the check is for the primary, and is bad only because the server is a
 	// healthy replica.
 	Replica bool `json:"replica,omitempty"`
-	// Failing says that the check needs attention: it is bad or lowers the priority, and no healthy
-	// replica or maintenance explains that.
+	// Primary says that the check is for a replica, and is bad only because the server is a healthy
+	// primary.
+	Primary bool `json:"primary,omitempty"`
+	// Failing says that the check needs attention: it is bad or lowers the priority, and no server's
+	// role or maintenance explains that.
 	Failing bool `json:"failing,omitempty"`
 }
 
 // StateText is the check's state for people.
 func (c Check) StateText() string {
-	if c.Replica {
+	switch {
+	case c.Replica:
 		return "replica"
+	case c.Primary:
+		return "primary"
 	}
 	return c.State
 }

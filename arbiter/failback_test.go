@@ -68,7 +68,9 @@ func FuzzRanks(f *testing.F) {
 		ranks := map[string]Rank{
 			"a": {Priority: 1}, "we": {Priority: 9}, "web-2": {Priority: 3}, "web": {priority, failing, due, why},
 		}
-		failed := []FailedCheck{{Name: Brief(why), Why: Brief(why), Weighted: true}, {Name: "b", Replica: true}}
+		failed := []FailedCheck{
+			{Name: Brief(why), Why: Brief(why), Weighted: true}, {Name: "b", Replica: true}, {Name: "c", Primary: true},
+		}
 		n := Node{Ranks: Ranks(ranks, map[string][]FailedCheck{"b": failed[1:], "web": failed, "web-2": failed[1:]})}
 		if got := n.FailedChecks("web"); !slices.Equal(got, failed) || n.FailedChecks("we") != nil {
 			t.Errorf("%+v, want %+v", got, failed)

@@ -19,7 +19,7 @@ func (c check) Of() string { return listed(c.Groups) }
 
 // checks are those of all groups, bad ones first. One that answers alike for several is shown once.
 func checks(s api.Status) []check {
-	marks := map[string]mark{"good": yes, "replica": yes, "bad": no}
+	marks := map[string]mark{"good": yes, "replica": yes, "primary": yes, "bad": no}
 	var out []check
 	index := map[api.Check]int{}
 	for _, g := range s.Groups {

@@ -26,10 +26,15 @@ type readOnlyServer struct{ error }
 
 func (r readOnlyServer) Unwrap() error { return r.error }
 
+// primaryServer is the result of a check for a replica on a server that answers, but is the primary.
+type primaryServer struct{ error }
+
+func (p primaryServer) Unwrap() error { return p.error }
+
 // wrongRole is the result of a check whose server is read-only, or writable, against its wish.
 func wrongRole(err error, wantsReadOnly bool) error {
 	if wantsReadOnly {
-		return err
+		return primaryServer{err}
 	}
 	return readOnlyServer{err}
 }
@@ -41,10 +46,19 @@ const replicaExitStatus = 10
 // patroniPrimaryPages are the endpoints of Patroni's REST API that succeed only on the leader.
 var patroniPrimaryPages = []string{"/", "primary", "master", "leader", "read-write"}
 
-// patroniRefusal explains why Patroni denies that its server is the primary. It returns nil for any
-// other response. The status is 503 on a stopped server too, so only the body identifies a replica.
+// patroniReplicaPages are those that never succeed on the leader.
+var patroniReplicaPages = []string{"replica", "sync", "synchronous", "async", "asynchronous", "quorum"}
+
+// patroniLeaderRoles are what Patroni's releases call a leader.
+var patroniLeaderRoles = []string{"primary", "master", "standby_leader"}
+
+// patroniRefusal explains why Patroni denies that its server is the primary, or that its leader is a
+// replica. It returns nil for any other response. The status is 503 on a stopped server too, so only
+// the body identifies a healthy one.
 func patroniRefusal(res *http.Response) error {
-	if res.StatusCode != http.StatusServiceUnavailable || !slices.Contains(patroniPrimaryPages, path.Base("/"+res.Request.URL.Path)) {
+	page := path.Base("/" + res.Request.URL.Path)
+	wantsReplica := slices.Contains(patroniReplicaPages, page)
+	if res.StatusCode != http.StatusServiceUnavailable || !wantsReplica && !slices.Contains(patroniPrimaryPages, page) {
 		return nil
 	}
 	if !strings.HasPrefix(res.Header.Get("Content-Type"), "application/json") {
@@ -65,7 +79,12 @@ func patroniRefusal(res *http.Response) error {
 		return nil
 	}
 	noFailover, priority := member.Tags["nofailover"], member.Tags["failover_priority"]
+	isLeader := member.State == "running" && !member.Unlocked && slices.Contains(patroniLeaderRoles, member.Role)
 	switch {
+	case wantsReplica && isLeader:
+		return primaryServer{errors.New("healthy primary; the check selects a replica")}
+	case wantsReplica:
+		return nil
 	case member.State != "running":
 		return fmt.Errorf("the state of PostgreSQL in Patroni is %.40q", member.State)
 	case member.Pause:

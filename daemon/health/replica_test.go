@@ -18,6 +18,10 @@ func TestOnlyAPromotableMemberOfPatroniIsAReplica(t *testing.T) {
 		{"/leader", running + `, "tags": {"nofailover": false, "failover_priority": 2, "rack": [1]}}`, "healthy replica"},
 		{"/replica?lag=1MB", running + `}`, "HTTP status 503"},
 		{"/primary", `{"state": "running", "role": "replica"}`, "HTTP status 503"},
+		{"/replica?lag=1MB", running + `, "role": "master"}`, "healthy primary"},
+		{"/sync", running + `, "role": "primary", "pause": true}`, "healthy primary"},
+		{"/replica", running + `, "role": "primary", "state": "stopped"}`, "HTTP status 503"},
+		{"/replica", running + `, "role": "primary", "cluster_unlocked": true}`, "HTTP status 503"},
 		{"/primary", "<html>", "HTTP status 503"},
 		{"/primary", running + `, "state": "stopped"}`, `is "stopped"`},
 		{"/primary", running + `, "role": "master"}`, "not Patroni's primary"},
@@ -72,6 +76,15 @@ func TestAReplicaHidesNoOtherFault(t *testing.T) {
 	for _, all := range [][]CheckState{{standby, link}, {link, standby}} {
 		if got := Sum(all); got.Manager != "" || got.Fault != "check link: down" {
 			t.Errorf("%+v: %+v", all, got)
+		}
+	}
+}
+
+func TestOnlyTheLastAnswerShowsAPrimary(t *testing.T) {
+	tracker, primary := NewTracker(Options{Rise: 1, Fall: 1}), wrongRole(errors.New("read_only is false"), true)
+	for i, err := range []error{primary, errors.New("connection refused"), primary, nil} {
+		if s, _ := tracker.Answer(1, err); s.Primary != (i%2 == 0) || s.IsReplica() {
+			t.Errorf("after %v: %+v", err, s)
 		}
 	}
 }

@@ -32,6 +32,8 @@ type CheckState struct {
 	Manager string
 	// ReadOnly is set while the check is bad only because it wants a writable database server.
 	ReadOnly bool
+	// Primary is set while the check is bad only because it wants a replica, and finds the primary.
+	Primary bool
 }
 
 // Fails reports whether the check is bad, or lowers the priority by the number that it has read.
@@ -106,10 +108,11 @@ func (t *Tracker) Answer(count int, err error) (CheckState, bool) {
 	}
 	switch {
 	case t.now.State == Good:
-		t.now.Why, t.now.Manager, t.now.ReadOnly = "", "", false
+		t.now.Why, t.now.Manager, t.now.ReadOnly, t.now.Primary = "", "", false, false
 	case t.now.Manager != "" && t.failures < t.o.Fall: // a replica, too, may miss an answer
 	case err != nil:
 		t.now.Why, t.now.Manager, t.now.ReadOnly = err.Error(), r.manager, errors.As(err, &readOnlyServer{})
+		t.now.Primary = errors.As(err, &primaryServer{})
 	}
 	t.now.Fatal = t.now.State == Bad && errors.As(err, &fatal{})
 	return t.now, t.now != was

@@ -89,11 +89,11 @@ func Manager(ineligible problem.Problem, checks []health.CheckState) string {
 	return ""
 }
 
-// FailedChecks are those of a group's checks that every node must know of. A replica that is ineligible
-// is left out, because [Manager] says so.
+// FailedChecks are those of a group's checks that every node must know of. A check without a weight
+// that only finds the other role is left out, because the node's ineligibility says so.
 func FailedChecks(checks []health.CheckState) (out []arbiter.FailedCheck) {
 	for _, c := range checks {
-		if !c.Fails() || c.Fault() && c.IsReplica() {
+		if !c.Fails() || c.Fault() && (c.IsReplica() || c.Primary) {
 			continue
 		}
 		why := c.Why
@@ -101,7 +101,8 @@ func FailedChecks(checks []health.CheckState) (out []arbiter.FailedCheck) {
 			why = fmt.Sprintf("the number in the file lowers the priority by %d", -c.Weight*c.Count)
 		}
 		out = append(out, arbiter.FailedCheck{
-			Name: arbiter.Brief(c.Name), Why: arbiter.Brief(why), Weighted: !c.Fault(), Replica: c.IsReplica(),
+			Name: arbiter.Brief(c.Name), Why: arbiter.Brief(why), Weighted: !c.Fault(),
+			Replica: c.IsReplica(), Primary: c.Primary,
 		})
 	}
 	return out

@@ -116,12 +116,12 @@ func (f Failback) Run(ctx context.Context) (err error) {
 }
 
 // pinFor is the pin of an operator's switchover of a group. A check for the primary passes only a while
-// after the move has promoted its server, so the pin accepts it. Or the group would fail over at once.
+// after the move has promoted its server, and one for a replica never passes on the primary. The pin
+// accepts both, or the group would fail over at once.
 func pinFor(cl *snapshot.Cluster, g *snapshot.Group, to string, forced bool) arbiter.Pin {
 	f := failback.FactsOf(cl, g.Name, g.Config, time.Now())
-	isReplica := func(c arbiter.FailedCheck) bool { return c.Replica }
-	promotes := to != f.Holder && slices.ContainsFunc(cl.Record.Nodes[to].FailedChecks(g.Name), isReplica)
-	return f.PinFor(to, forced || promotes)
+	failed := cl.Record.Nodes[to].FailedChecks(g.Name)
+	return f.PinFor(to, forced || to != f.Holder && slices.ContainsFunc(failed, arbiter.FailedCheck.FindsOtherRole))
 }
 
 // resumeFailback ends a group's pin, suspension and back-off. It moves nothing itself.

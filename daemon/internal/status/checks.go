@@ -23,7 +23,10 @@ func failedChecks(cl *snapshot.Cluster, g *snapshot.Group, node string) []arbite
 }
 
 // isProblem reports whether a failed check needs attention. A healthy replica does only on the holder.
-func isProblem(c arbiter.FailedCheck, onHolder bool) bool { return !c.Replica || onHolder }
+// A healthy primary never does, because it can serve a replica's clients.
+func isProblem(c arbiter.FailedCheck, onHolder bool) bool {
+	return !c.FindsOtherRole() || c.Replica && onHolder
+}
 
 // checkProblems are the failing checks of a group on all its members.
 func checkProblems(cl *snapshot.Cluster, g *snapshot.Group, holder string) (out []api.Problem) {
@@ -40,7 +43,9 @@ func checkProblems(cl *snapshot.Cluster, g *snapshot.Group, holder string) (out 
 // addChecks compares a member's health checks with the holder's. Those without a weight make the
 // member ineligible, which is an obstacle of its own.
 func addChecks(cl *snapshot.Cluster, m *verdict.Member, g *snapshot.Group, holder string) {
-	ofHolder := failedChecks(cl, g, holder)
+	ofHolder := slices.DeleteFunc(slices.Clone(failedChecks(cl, g, holder)), func(c arbiter.FailedCheck) bool {
+		return !isProblem(c, true)
+	})
 	if m.Name == holder {
 		if len(ofHolder) > 0 {
 			m.FailingCheck = problem.NewCheckFailing(g.Name, holder, ofHolder[0].Name, ofHolder[0].Why)
@@ -51,7 +56,7 @@ func addChecks(cl *snapshot.Cluster, m *verdict.Member, g *snapshot.Group, holde
 	for _, c := range slices.Backward(own) {
 		shared := func(h arbiter.FailedCheck) bool { return h.Name == c.Name }
 		switch {
-		case !c.Weighted || slices.ContainsFunc(ofHolder, shared):
+		case !c.Weighted || c.Primary || slices.ContainsFunc(ofHolder, shared):
 		case c.Replica && (g.HasDatabase || g.Config.PromoteHook): // the move would promote it
 		case c.Replica:
 			m.Outweighed = api.Problem{
@@ -81,7 +86,7 @@ func checkStatus(g *snapshot.Group, holds bool) []api.Check {
 		})
 		out = append(out, api.Check{
 			Name: s.Name, State: s.State.String(), Weight: s.Weight, Reason: s.Why,
-			Replica: s.IsReplica(), Failing: failing,
+			Replica: s.IsReplica(), Primary: s.Primary, Failing: failing,
 		})
 	}
 	return out

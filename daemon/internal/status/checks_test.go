@@ -32,6 +32,7 @@ func TestFailedChecks(t *testing.T) {
 	nginx := checks{{Name: "nginx", Why: "refused", Weighted: true}}
 	disk := checks{{Name: "disk", Why: "full", Weighted: true}}
 	replica := checks{{Name: "primary", Why: "healthy replica", Weighted: true, Replica: true}}
+	primary := checks{{Name: "reads", Why: "healthy primary", Weighted: true, Primary: true}}
 	const ready = "✓ db is up on db1; db2 can take over"
 	for _, tt := range []struct {
 		name          string
@@ -53,6 +54,11 @@ func TestFailedChecks(t *testing.T) {
 		{name: "the backup has a healthy replica", other: replica, headline: ready, needsForce: true},
 		{name: "the holder has one", holder: replica, problems: 1,
 			headline: "! db is up on db1, but the health check 'primary' fails on db1: healthy replica"},
+		{name: "the backup has a healthy primary", other: primary, headline: ready},
+		{name: "the holder serves the readers from it", holder: primary, headline: ready},
+		{name: "because the replica is down", holder: primary, problems: 1, needsForce: true,
+			other:    checks{{Name: "reads", Why: "refused", Weighted: true}},
+			headline: "! db is up on db1; no failover is possible: the health check 'reads' fails on db2: refused"},
 		{name: "an old peer only counts", other: nginx, old: true, headline: ready, needsForce: true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
