@@ -250,6 +250,8 @@ type Check struct {
 	// Failing says that the check needs attention: it is bad or lowers the priority, and no server's
 	// role or maintenance explains that.
 	Failing bool `json:"failing,omitempty"`
+	// Pending says that the check's state is unknown, or bad although no run has failed.
+	Pending bool `json:"pending,omitempty"`
 }
 
 // StateText is the check's state for people.

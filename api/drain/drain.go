@@ -55,12 +55,12 @@ func Health(s api.Status, node string) Fault {
 	return Fault{}
 }
 
-// FailingChecks names the checks with a weight that fail on the node of a status. They only lower its
-// priority, so [Health] doesn't count them.
+// FailingChecks names the checks with a weight that fail on the node of a status, or are yet to pass.
+// They only lower its priority, so [Health] doesn't count them.
 func FailingChecks(s api.Status) (names []string) {
 	for _, g := range s.Groups {
 		for _, c := range g.Checks {
-			if c.Weight != 0 && c.State != "good" && !c.Replica {
+			if c.Weight != 0 && (c.Failing || c.Pending) {
 				names = append(names, c.Name)
 			}
 		}

@@ -34,6 +34,8 @@ type CheckState struct {
 	ReadOnly bool
 	// Primary is set while the check is bad only because it wants a replica, and finds the primary.
 	Primary bool
+	// Presumed is set while the check is bad only because of initial: bad. No run has failed.
+	Presumed bool
 }
 
 // Fails reports whether the check is bad, or lowers the priority by the number that it has read.
@@ -62,7 +64,7 @@ func (s CheckState) delta() int {
 func Begin(o Options) CheckState {
 	s := CheckState{Name: o.Name, State: o.Initial, Weight: o.Weight, Count: 1}
 	if s.State == Bad {
-		s.Why = "no result yet, and the check has initial: bad"
+		s.Why, s.Presumed = "no result yet, and the check has initial: bad", true
 	}
 	return s
 }
@@ -114,6 +116,7 @@ func (t *Tracker) Answer(count int, err error) (CheckState, bool) {
 		t.now.Why, t.now.Manager, t.now.ReadOnly = err.Error(), r.manager, errors.As(err, &readOnlyServer{})
 		t.now.Primary = errors.As(err, &primaryServer{})
 	}
+	t.now.Presumed = t.now.Presumed && t.now.State == Bad && err == nil
 	t.now.Fatal = t.now.State == Bad && errors.As(err, &fatal{})
 	return t.now, t.now != was
 }

@@ -93,7 +93,7 @@ func Manager(ineligible problem.Problem, checks []health.CheckState) string {
 // that only finds the other role is left out, because the node's ineligibility says so.
 func FailedChecks(checks []health.CheckState) (out []arbiter.FailedCheck) {
 	for _, c := range checks {
-		if !c.Fails() || c.Fault() && (c.IsReplica() || c.Primary) {
+		if !c.Fails() || c.Presumed || c.Fault() && (c.IsReplica() || c.Primary) {
 			continue
 		}
 		why := c.Why

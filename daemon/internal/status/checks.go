@@ -7,6 +7,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/api/verdict"
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/health"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -87,6 +88,7 @@ func checkStatus(g *snapshot.Group, holds bool) []api.Check {
 		out = append(out, api.Check{
 			Name: s.Name, State: s.State.String(), Weight: s.Weight, Reason: s.Why,
 			Replica: s.IsReplica(), Primary: s.Primary, Failing: failing,
+			Pending: s.State == health.Unknown || s.Presumed,
 		})
 	}
 	return out
