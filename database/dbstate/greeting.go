@@ -8,4 +8,6 @@ type Greeting struct {
 	Blocked bool
 	// Counted says that the server may have logged the attempt, or counted it as an error.
 	Counted bool
+	// Untried says that the failure is this node's own, and tells nothing about the server.
+	Untried bool
 }

@@ -144,7 +144,10 @@ func groupIn(s api.Status, name string) api.Group {
 // Record takes the result for a target of the last call of Due.
 func (p *Prober) Record(now time.Duration, t Target, result dbstate.Greeting) {
 	h := p.targets[t]
-	if h.failures, h.failure = h.failures+1, result.Failure; result.Failure == "" {
+	switch h.failures, h.failure = h.failures+1, result.Failure; {
+	case result.Untried: // the earlier failures are no fresh proof
+		h.failures = 0
+	case result.Failure == "":
 		h.failures = 0
 		p.memory.Remember(t)
 	}

@@ -126,3 +126,14 @@ func TestANodePortIsProbedAtTheHoldersAddress(t *testing.T) {
 		t.Errorf("targets: %v", got)
 	}
 }
+
+func TestAProbeThatWasNotTriedProvesNothing(t *testing.T) {
+	known, untried := memory{}, dbstate.Greeting{Failure: "no password", Untried: true}
+	s := newStandby(orders, known)
+	if s.run(time.Minute, untried); known[vip] {
+		t.Error("the address counts as one that has answered")
+	}
+	s.run(time.Minute, answers)
+	s.run(time.Minute, untried)
+	s.expectProblems(t, 0)
+}

@@ -25,11 +25,11 @@ func (h *Host) Greet(ctx context.Context, server dbstate.Peer, at netip.AddrPort
 	defer cancel()
 	source := greeting.Source(h.o.Account)
 	if source.Is4() != at.Addr().Is4() {
-		return dbstate.Greeting{Failure: "the replication account has no address of that family"}
+		return dbstate.Greeting{Failure: "the replication account has no address of that family", Untried: true}
 	}
 	config, err := h.greetConfig(ctx, server)
 	if err != nil {
-		return dbstate.Greeting{Failure: err.Error()}
+		return dbstate.Greeting{Failure: err.Error(), Untried: true}
 	}
 	var conn *greeting.Conn
 	config.DialFunc = func(ctx context.Context, _, _ string) (_ net.Conn, err error) {

@@ -160,5 +160,5 @@ func (u unreachable) Signals(context.Context, string) (dbstate.Signals, error) {
 func (u unreachable) Source() verify.Source { return nil }
 
 func (u unreachable) Greet(context.Context, dbstate.Peer, netip.AddrPort) dbstate.Greeting {
-	return dbstate.Greeting{Failure: u.why.Error()}
+	return dbstate.Greeting{Failure: u.why.Error(), Untried: true}
 }
