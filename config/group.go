@@ -69,6 +69,16 @@ type Group struct {
 // MayHold reports whether a node is a member of the group.
 func (g Group) MayHold(node string) bool { return slices.Contains(g.Members, node) }
 
+// VIPs lists the addresses of all instances.
+func (g Group) VIPs() (all []netip.Addr) {
+	for _, in := range g.Instances {
+		for _, a := range in.All() {
+			all = append(all, a.Prefix.Addr())
+		}
+	}
+	return all
+}
+
 // ServiceList returns the services as the daemon runs them.
 func (g Group) ServiceList() (list service.List) {
 	for _, s := range g.Services {

@@ -17,12 +17,7 @@ import (
 
 // newClientWatcher builds the watcher of a group's clients. The service for the peers is built later.
 func newClientWatcher(env *startup.Env, g config.Group, peers func() *transfer.Service) *clientwatch.Watcher {
-	entries := vip.NodePortTargets(g.NodePort)
-	for _, in := range g.Instances {
-		for _, a := range in.All() {
-			entries = append(entries, a.Prefix.Addr())
-		}
-	}
+	entries := slices.Concat(vip.NodePortTargets(g.NodePort), g.VIPs())
 	file := filepath.Join(env.Paths.RunDir, g.Name+".clients")
 	saved, _ := os.ReadFile(file) // without it the list is learned again
 	o := clientwatch.Options{

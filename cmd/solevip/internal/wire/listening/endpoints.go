@@ -23,13 +23,11 @@ type endpoint struct {
 
 // vipsOf makes a link-local VIP optional, because it may only be there for VRRP.
 func vipsOf(g config.Group) (required, optional []netip.Addr) {
-	for _, in := range g.Instances {
-		for _, a := range in.All() {
-			if at := a.Prefix.Addr(); at.IsLinkLocalUnicast() {
-				optional = append(optional, at)
-			} else {
-				required = append(required, at)
-			}
+	for _, a := range g.VIPs() {
+		if a.IsLinkLocalUnicast() {
+			optional = append(optional, a)
+		} else {
+			required = append(required, a)
 		}
 	}
 	return required, optional

@@ -56,12 +56,8 @@ func New(conf config.Config, servers map[string]Server, stateDir string,
 func groupOf(g, database config.Group) vipprobe.Group {
 	db := database.Database
 	out := vipprobe.Group{Name: g.Name, Database: database.Name, NodePort: g.NodePort}
-	for _, in := range g.Instances {
-		for _, a := range in.All() {
-			if !a.Prefix.Addr().IsLinkLocalUnicast() {
-				out.VIPs = append(out.VIPs, netip.AddrPortFrom(a.Prefix.Addr(), db.Port))
-			}
-		}
+	for _, a := range slices.DeleteFunc(g.VIPs(), netip.Addr.IsLinkLocalUnicast) {
+		out.VIPs = append(out.VIPs, netip.AddrPortFrom(a, db.Port))
 	}
 	for _, m := range database.Members {
 		out.Servers = append(out.Servers, dbstate.Peer{Node: m, Address: netip.AddrPortFrom(db.Addresses[m], db.Port)})
