@@ -27,6 +27,9 @@ const (
 	Every = 5 * time.Second
 	// readersEvery replaces it for a readers' group. The primary probes that one, and should stay idle.
 	readersEvery = 15 * time.Second
+	// idleEvery is the pause of a node that holds all its groups, and so has nothing to probe. A status
+	// is costly to build.
+	idleEvery = 20 * time.Second
 	// retryAfter is the pause after a failure that is not reported yet.
 	retryAfter = 2 * time.Second
 	// failuresToReport is how many probes in a row must fail.
@@ -65,6 +68,7 @@ type Prober struct {
 	groups  []Group
 	memory  Memory
 	self    string
+	idle    bool // this node holds all groups, and none is about to move
 	targets map[Target]*history
 }
 
@@ -90,6 +94,10 @@ func (p *Prober) Due(now time.Duration, s api.Status) (due []Target) {
 		}
 	}
 	p.self, p.targets = s.Node, targets
+	p.idle = !slices.ContainsFunc(p.groups, func(g Group) bool {
+		is := groupIn(s, g.Name)
+		return is.Holder != s.Node || !isSettled(is)
+	})
 	return due
 }
 
@@ -176,6 +184,9 @@ func (p *Prober) pause(t Target, h *history) time.Duration {
 
 // Wake returns when to call Due again.
 func (p *Prober) Wake(now time.Duration) time.Duration {
+	if p.idle {
+		return now + idleEvery
+	}
 	at := now + Every
 	for _, h := range p.targets {
 		at = min(at, h.dueAt)

@@ -137,3 +137,17 @@ func TestAProbeThatWasNotTriedProvesNothing(t *testing.T) {
 	s.run(time.Minute, untried)
 	s.expectProblems(t, 0)
 }
+
+func TestTheHolderOfAllGroupsRarelyWakes(t *testing.T) {
+	s := newStandby(orders, memory{})
+	holding := s.status
+	holding.Node = "db1"
+	for _, tt := range []struct {
+		status api.Status
+		want   time.Duration
+	}{{holding, idleEvery}, {api.Status{}, Every}, {s.status, 0}} {
+		if s.Due(0, tt.status); s.Wake(0) != tt.want {
+			t.Errorf("%q wakes after %v, want %v", tt.status.Node, s.Wake(0), tt.want)
+		}
+	}
+}
