@@ -17,6 +17,7 @@ import (
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/locate"
 	"github.com/solevip/solevip/database/transfer"
 	"github.com/solevip/solevip/database/vipprobe"
@@ -136,7 +137,10 @@ func (b *Builder) WatchListening(o *daemon.Options) {
 		at := s.found
 		at.Place = s.Place
 		own := listening.New(b.env.Conf, b.env.Paths.Config, b.env.Node, g, at, s.driver)
-		w := listening.NewWatcher(own, func(ctx context.Context) bool { return b.isInUse(ctx, name) }, b.env.Log)
+		self := dbstate.Peer{Node: b.env.Node}
+		self.Address = netip.AddrPortFrom(g.Database.Addresses[self.Node], g.Database.Port)
+		greet := func(ctx context.Context, at netip.AddrPort) dbstate.Greeting { return s.driver.Greet(ctx, self, at) }
+		w := listening.NewWatcher(own, func(ctx context.Context) bool { return b.isInUse(ctx, name) }, greet, b.env.Log)
 		startup.AddProblems(o, w.Problems)
 		b.env.Go("listening addresses of "+name, w.Run)
 	}

@@ -36,6 +36,8 @@ type Watcher struct {
 	attached exposure.Set          // what the filter of those sockets admits; nil if not known
 	tabled   *exposure.Policy      // the policy with which this process last wrote the table
 
+	redirects redirects
+
 	setUp    bool   // inUse has been true
 	noSocket int    // counts the checks that find no socket, to time the questions
 	disabled string // the setting that explains that, by the server's last answer
@@ -43,8 +45,9 @@ type Watcher struct {
 
 // NewWatcher returns a watcher that has not run yet. InUse reports whether the server is the primary
 // or replicates, which shows that db init has run.
-func NewWatcher(s *Server, inUse func(context.Context) bool, log *slog.Logger) *Watcher {
+func NewWatcher(s *Server, inUse func(context.Context) bool, greet Greet, log *slog.Logger) *Watcher {
 	w := &Watcher{server: s, inUse: inUse, log: log.With("component", "listening", "group", s.group)}
+	w.redirects.greet = greet
 	w.problems.Store(new([]problem.Problem))
 	return w
 }
@@ -204,10 +207,11 @@ func (w *Watcher) judge(ctx context.Context, p *exposure.Policy) []problem.Probl
 		return nil
 	}
 	command := problem.Solevip("db", "init", s.group)
-	switch unserved := s.coverage().unserved(f.Bound); {
+	served := exposure.Union(f.Bound, w.redirects.find(ctx, s.coverage(), f.Bound))
+	switch unserved := s.coverage().unserved(served); {
 	case len(unserved) > 0:
 		return unserved
-	case len(f.Missing()) > 0: // the address for replication
+	case len(f.Missing()) > 0: // the address for replication, or a VIP that is redirected
 		return []problem.Problem{s.coverage().notListening(s.group, f.Missing())}
 	case f.LacksFilter():
 		const what = "the database server of %s is reachable at every address of %s, and the cluster needs only %v"

@@ -14,6 +14,7 @@ import (
 
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/exposure"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/kit/nstest"
@@ -60,7 +61,17 @@ func newNode(t *testing.T) node {
 	}
 	nstest.Check(t, s.file.write(exposure.Policy{Ports: []uint16{3306}, Cluster: setOf(own)}))
 	inUse := func(context.Context) bool { return files.inUse }
-	return node{t, files, NewWatcher(s, inUse, slog.New(slog.DiscardHandler))}
+	return node{t, files, NewWatcher(s, inUse, connect, slog.New(slog.DiscardHandler))}
+}
+
+// connect takes an accepted connection for a greeting.
+func connect(_ context.Context, at netip.AddrPort) dbstate.Greeting {
+	c, err := net.DialTimeout("tcp", at.String(), 3*time.Second)
+	if err != nil {
+		return dbstate.Greeting{Failure: err.Error()}
+	}
+	c.Close()
+	return dbstate.Greeting{}
 }
 
 func (n node) start(address string) net.Listener {
@@ -194,6 +205,23 @@ func TestOnlyAMissingEndpointShutsClientsOut(t *testing.T) {
 	if found := UnservedNodePort(readers, "db1", 3307); len(found) != 0 {
 		t.Errorf("of a server that is down, a command finds %v", found)
 	}
+}
+
+func TestAVIPThatAnswersWithoutASocketShutsNobodyOut(t *testing.T) {
+	n := newNode(t)
+	defer n.start(own).Close()
+	expect := func(rounds int, shutsOut bool) {
+		t.Helper()
+		if n.check(rounds, problem.DatabaseNotListening); n.watcher.Problems()[0].LacksListener() != shutsOut {
+			t.Fatalf("%+v", n.watcher.Problems())
+		}
+	}
+	expect(2, true)
+	nstest.Run(t, "nft 'table ip test { chain out { type nat hook output priority -100; ip daddr "+
+		vipAddress+" dnat to "+own+"; }; }'")
+	expect(greetEvery, false)
+	nstest.Run(t, "ip addr del "+vipAddress+"/24 dev wire") // an answer would now be the holder's
+	expect(1, true)
 }
 
 func TestNoSocketCountsOnlyWithTheServersOwnWord(t *testing.T) {
