@@ -129,6 +129,7 @@ func standbyLacksTheVIP(b *bed, primary, standby string) {
 		b.t.Error("the server was restarted for its missing listener")
 	}
 	b.switchover(primary)
+	b.awaitCause(api.StateNoFailover, problem.DatabaseNotListening, standby) // it runs again by then
 	b.restartWith(standby, setting("0.0.0.0"))
 	b.needsNobody()
 }
