@@ -237,7 +237,7 @@ func DatabaseWarnings(cl *snapshot.Cluster, g *snapshot.Group, r database.Report
 		mayBeStarting := p.Code == problem.ServerDown && !ServerIsDown(cl, g, r)
 		if p.Breaks || p.Warns && !onlyBlocked && !mayBeStarting {
 			found := c.Advised(serverProblem(self, p))
-			found.DeniesFailover = p.Breaks
+			found.DeniesFailover = p.Breaks || p.Code == problem.NeedsRebuild
 			out = append(out, found)
 		}
 	}
