@@ -96,6 +96,10 @@ var denials = []problem.Code{
 
 // judgeDetails checks that a status has no problem that denies its ✓. It must hold at every instant.
 func (w *World) judgeDetails(s api.Status) {
+	// Every node derives a warning of blocked replay from the ledger. A failover ends that block.
+	s.Problems = slices.DeleteFunc(slices.Clone(s.Problems), func(p api.Problem) bool {
+		return p.Code == problem.Behind && p.ReportedBy == "" && !p.DeniesFailover
+	})
 	for _, g := range s.Groups {
 		v, group := g.Verdict, plain(g.Name)
 		denied := reports(s, v.UpOn, group, denials...) || reports(s, v.Successor, group, denials...)
