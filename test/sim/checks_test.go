@@ -98,7 +98,7 @@ var denials = []problem.Code{
 func (w *World) judgeDetails(s api.Status) {
 	// Every node derives a warning of blocked replay from the ledger. A failover ends that block.
 	s.Problems = slices.DeleteFunc(slices.Clone(s.Problems), func(p api.Problem) bool {
-		return p.Code == problem.Behind && p.ReportedBy == "" && !p.DeniesFailover
+		return p.Code == problem.Behind && p.ReportedBy == s.Node && !p.DeniesFailover
 	})
 	for _, g := range s.Groups {
 		v, group := g.Verdict, plain(g.Name)
