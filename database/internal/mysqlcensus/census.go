@@ -70,13 +70,16 @@ func addConnectionTypes(ctx context.Context, c Conn, list []map[string]string) [
 	return list
 }
 
-// parseSessions picks the TCP sessions from a process list. The command stays "Connect" while the
-// server may still refuse the login.
+// unsettled are the commands of a session whose login the server may still refuse, or whose database
+// it doesn't show. MariaDB says "Busy" if it can't get the session's lock at once.
+var unsettled = []string{"Connect", "Busy", "Quit", "Killed"}
+
+// parseSessions picks the TCP sessions from a process list.
 func parseSessions(rows []map[string]string) (all []dbstate.ClientSession) {
 	for _, r := range rows {
 		colon := strings.LastIndexByte(r["host"], ':') // IPv6 has no brackets here
 		port, err := strconv.ParseUint(r["host"][colon+1:], 10, 16)
-		if colon < 0 || err != nil || r["command"] == "Connect" || r["user"] == "unauthenticated user" {
+		if colon < 0 || err != nil || slices.Contains(unsettled, r["command"]) || r["user"] == "unauthenticated user" {
 			continue
 		}
 		s := dbstate.ClientSession{Port: uint16(port)}
