@@ -16,6 +16,8 @@ type Candidate struct {
 	Handover Handover `json:"handover"`
 	// HandoverObstacle is the reason, unless Handover is [HandoverPossible].
 	HandoverObstacle Problem `json:"handover_obstacle,omitzero"`
+	// HandoverCost is why the group would lose its failover by a planned move to the member, or zero.
+	HandoverCost Problem `json:"handover_cost,omitzero"`
 	// Priority is the member's present one in a protected group with weights, and otherwise 0.
 	Priority uint8 `json:"priority,omitempty"`
 }

@@ -115,6 +115,8 @@ type Machine struct {
 	FencePathOK *bool `json:"fence_path_ok"`
 	// Voter says whether it votes in the ledger; null when unknown, or when the ledger is kept elsewhere.
 	Voter *bool `json:"voter,omitempty"`
+	// StopCost is why the other nodes would lose the quorum if this one stopped, or zero.
+	StopCost Problem `json:"stop_cost,omitzero"`
 	// FencePaths is the last check of each of its fence devices, from this node.
 	FencePaths []FencePath `json:"fence_paths,omitempty"`
 	// Watchdog is what the ledger knows of its hardware watchdog; null when it has none, or another
@@ -382,6 +384,8 @@ type SwitchoverAnswer struct {
 	Unclean string `json:"unclean,omitempty"`
 	// Warning is set by a dry run: why To may fail to serve the group, although it would be tried.
 	Warning Problem `json:"warning,omitzero"`
+	// HandoverCost is why the group has, or would have, no failover on To although it had one on From.
+	HandoverCost Problem `json:"handover_cost,omitzero"`
 	// Pinned says that the group stays on To despite preempt.
 	Pinned bool `json:"pinned,omitempty"`
 }

@@ -20,6 +20,7 @@ func (c *cluster) preempting(swapped map[string]bool) {
 			g.Priority = map[string]uint8{"db1": g.Priority["db2"], "db2": g.Priority["db1"]}
 		}
 		g.Preempt, g.Weighted = true, c.checks != nil
+		o.PublishEvery = ttl // a failback needs the holder's check of the fence devices
 		o.Shared = map[string]string{"groups.db.priority.db1": fmt.Sprint(g.Priority["db1"])}
 	}
 }

@@ -46,6 +46,7 @@ type reporter struct {
 	tracker      problem.Tracker
 	own          []api.Problem // see [snapshot.Snapshot.Own]
 	unready      alert.UnreadyLog
+	needed       []string // see [status.NoQuorumWithout]
 }
 
 // serviceLists returns the configured services by group.
@@ -74,10 +75,15 @@ func (rp *reporter) snapshot(now time.Duration) *snapshot.Snapshot {
 // track passes the problems of the node's parts to the tracker. The other nodes learn at once of a
 // change that affects their verdicts.
 func (rp *reporter) track(now time.Duration) {
-	found := status.OfParts(rp.stepper.cluster(now), rp.local(now))
+	cl := rp.stepper.cluster(now)
+	found := status.OfParts(cl, rp.local(now))
 	rp.tracker.ObserveAll(now, found)
 	rp.own = rp.tracker.Reported(now, found)
 	if rp.unready.Update(rp.o.Node, rp.own, rp.log) {
+		rp.publisher.Hurry()
+	}
+	if needed := status.NoQuorumWithout(cl); !slices.Equal(needed, rp.needed) {
+		rp.needed = needed
 		rp.publisher.Hurry()
 	}
 }

@@ -24,8 +24,8 @@ type Fault struct {
 // mostLag is how far behind a replica may be, and still count as caught up.
 const mostLag = 30 * time.Second
 
-// Health says why a node doesn't do its part: vote, replicate, and be able to hold its groups. A node
-// that an operator took out of service can be healthy.
+// Health says why a node doesn't do its part: renew its lease, replicate, and be able to hold its
+// groups. A node that an operator took out of service can be healthy.
 func Health(s api.Status, node string) Fault {
 	n := machine(s, node)
 	switch {
@@ -35,7 +35,7 @@ func Health(s api.Status, node string) Fault {
 		return Fault{What: node + " is " + n.State()}
 	}
 	for _, p := range s.Problems {
-		if p.BarsTakeoverBy(node) || p.Node == node && p.Code == problem.StateDiskFull {
+		if p.BarsTakeoverBy(node) {
 			return Fault{What: p.What}
 		}
 	}
@@ -169,7 +169,15 @@ func Obstacle(s api.Status, repeats bool) string {
 			return v.Text(g.Name, "is")
 		}
 	}
-	return ""
+	return StopCost(s)
+}
+
+// StopCost says why the cluster would have no quorum if the node of a status stopped, or "".
+func StopCost(s api.Status) string {
+	if !s.Quorum {
+		return s.Node + " has no quorum"
+	}
+	return machine(s, s.Node).StopCost.What
 }
 
 // AwaitsClients says that no client has come back after a database's move, or is "".

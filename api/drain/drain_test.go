@@ -63,9 +63,6 @@ func TestAFaultKeepsTheLockAndStopsEveryOtherDrain(t *testing.T) {
 		"a standby that can't take over": {"db2", false, func(s *api.Status) {
 			s.Groups[0].Candidates[0] = api.Candidate{Node: "db2", HandoverObstacle: api.Problem{What: "fsync is off"}}
 		}},
-		"a full state disk": {"arb", false, func(s *api.Status) {
-			s.Problems = []api.Problem{{Code: problem.StateDiskFull, Node: "arb", What: "the disk is full"}}
-		}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, self := range []string{"db1", "db2", "db3", "arb"} {
@@ -82,6 +79,19 @@ func TestAFaultKeepsTheLockAndStopsEveryOtherDrain(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestANodeThatTheQuorumNeedsIsNeverDrained(t *testing.T) {
+	for _, repeats := range []bool{false, true} {
+		s := healthy("db3")
+		s.Nodes[replica].StopCost = api.Problem{What: "the disk of arb is full"}
+		if why := drain.Obstacle(s, repeats); why != "the disk of arb is full" {
+			t.Errorf("repeats %v: the obstacle is %q", repeats, why)
+		}
+		if s.Node = "arb"; drain.Obstacle(s, repeats) != "" {
+			t.Errorf("repeats %v: the node without a vote can't be repaired in a drain", repeats)
+		}
 	}
 }
 

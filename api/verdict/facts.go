@@ -3,7 +3,8 @@
 //
 // It is pure, and its facts come from the ledger, so every node that reaches the ledger gives the same
 // answer. "Ready" needs a positive fact for each thing that a take-over needs. The same conditions
-// give the [Forecast] for each member, which commands, tables and warnings read. No safety rule does.
+// give the [Forecast] for each member, which commands, tables and warnings read, and the
+// [Cluster.Cost] of a planned step. No safety rule reads either.
 package verdict
 
 import "github.com/solevip/solevip/internal/problem"
@@ -119,6 +120,10 @@ type Member struct {
 	FitOnceAlone bool
 	// Asynchronous says that another member is the synchronous standby.
 	Asynchronous bool
+	// NoSpare is why an asynchronous member could not become that standby, and then take over.
+	NoSpare Cause
+	// Watched is what [Group.Watched] is, or would be, with this member as the holder.
+	Watched bool
 	// Passive says that it is asynchronous by configuration, as HandoverData explains. No verdict counts on it.
 	Passive bool
 	// Resting says that it is unfit because it pauses after the failed start in Failure.

@@ -15,6 +15,10 @@ type Forecast struct {
 	// WorseChecks is why the member's health checks rule out an operator's switchover without force.
 	// It is the last of the obstacles to a handover.
 	WorseChecks problem.Problem
+	// Cost is the [Cluster.Cost] of a move to the member.
+	Cost Cause
+	// IsSpare says that the member lacks nothing for a planned move but to be the synchronous standby.
+	IsSpare bool
 }
 
 // Forecast returns the verdict on a group, and the forecast for each member, first choice first.
@@ -27,6 +31,10 @@ func (c *Cluster) Forecast(g *Group) (api.Verdict, []Forecast) {
 			f.Obstacle = c.failover(g, m, v)
 			f.CanTakeOver = f.Obstacle.IsZero()
 			f.WorseChecks = cmp.Or(m.FailingCheck, m.Outweighed)
+			f.Cost = c.Cost(Step{Group: g, To: m.Name})
+			f.HandoverCost = f.Cost.Problem
+			f.IsSpare = m.Asynchronous && m.Unready.IsZero() && m.Doubt.IsZero() && f.WorseChecks.IsZero() &&
+				c.Nodes[m.Name].againstHolding(g, m.settled(g, g.Holder)).IsZero()
 		}
 		n := c.presumedAlive(g, m.Name)
 		f.Handover, f.HandoverObstacle = c.handover(g, n, m)

@@ -113,12 +113,12 @@ func (c *Cluster) againstTakeOver(g *Group, m Member) obstacle {
 func (c *Cluster) againstClaiming(g *Group, m Member) obstacle {
 	n := c.Nodes[m.Name]
 	can, checked := n.CanFence[g.Holder]
-	switch missing, spare := c.spareVote(g.Holder); {
+	switch noQuorum := c.againstQuorumWithout(g.Holder); {
 	case !c.Halted.IsZero():
 		return obstacle{stage: stageCluster, Cause: Cause{Problem: c.Halted}}
-	case !spare:
-		return obstacle{stage: stageCluster, Cause: c.noSpareVote(g.Holder, missing)}
-	case slices.Contains(n.NoQuorumWithout, g.Holder):
+	case !noQuorum.IsZero():
+		return obstacle{stage: stageCluster, Cause: noQuorum}
+	case c.needs(m.Name, g.Holder):
 		return obstacle{stage: stageCluster, Cause: tooFewReached(g.Holder, m.Name)}
 	case !g.Fence && !g.Database:
 		return obstacle{}

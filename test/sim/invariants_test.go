@@ -162,6 +162,7 @@ func (a *Audit) agreed(from *Process, c arbiter.Command, sent time.Duration, bef
 	a.pauses(c)
 	a.failsBack(c, before)
 	a.drains(c, before, after)
+	a.unattendedSteps(c, before)
 	a.epochs(before, after)
 	a.checkReportedUp(c, before, after)
 	a.suffices(c, before, after)

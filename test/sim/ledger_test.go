@@ -25,10 +25,11 @@ type Ledger struct {
 	// delays lets a story keep a command, and deliver it later. Its sender gets no answer.
 	delays func(c arbiter.Command, deliver func()) bool
 
-	downAt time.Duration           // when it lost the quorum last
-	upAt   time.Duration           // the end of the last outage that broke the connections
-	losses atomic.Uint64           // how many did
-	backAt map[*Node]time.Duration // when a node has reconnected after it
+	downAt    time.Duration           // when it lost the quorum last
+	upAt      time.Duration           // the end of the last outage that broke the connections
+	losses    atomic.Uint64           // how many did
+	elsewhere atomic.Bool             // it names no voters, as with etcd or shared arbiters
+	backAt    map[*Node]time.Duration // when a node has reconnected after it
 }
 
 func newLedger(w *World) *Ledger {
@@ -303,7 +304,12 @@ func (l *line) Status() daemon.LedgerStatus {
 	if !l.p.n.quorum.Load() {
 		return daemon.LedgerStatus{Problems: []problem.Problem{{Code: problem.NoQuorum, What: "no leader is known"}}, Voters: l.p.n.w.voters()}
 	}
-	return daemon.LedgerStatus{Leader: "arb", Quorum: true, Voters: l.p.n.w.voters()}
+	w := l.p.n.w
+	s := daemon.LedgerStatus{Leader: "arb", Quorum: true, Seats: w.seats(l.p.n)}
+	if !w.ledger.elsewhere.Load() {
+		s.Voters = w.voters()
+	}
+	return s
 }
 
 func (l *line) Abilities() daemon.Abilities { return daemon.Abilities{} }

@@ -40,7 +40,7 @@ func simulatedMistakes() []mistake {
 		checkMistakes,
 		verdictMistakes, greenMistakes, forecastMistakes, serviceMistakes, failsafeMistakes, asyncMistakes,
 		screenMistakes, returnMistakes, endpointMistakes, foundOffMistakes, reportedUpMistakes,
-		unfencedMistakes, failbackMistakes, drainMistakes, slotMistakes,
+		unfencedMistakes, failbackMistakes, drainMistakes, costMistakes, slotMistakes,
 		powerOnMistakes, followerMistakes, cutOffMistakes, outdatedMistakes, differenceMistakes,
 	)
 }

@@ -57,13 +57,18 @@ type Node struct {
 	cutForGood    bool           // no command slips through
 	quorum        atomic.Bool    // what its ledger says of itself
 	unreached     map[string]int // nodes whose power device it doesn't reach
-	peering       peering
-	bmc           *BMC
-	dog           *Dog
-	hooks         hookMood
-	promotesFail  bool     // whatever the mood
-	slowToDemote  string   // a group whose demote hook takes nearly all of its time
-	stuck         sync.Map // by group: its hook that hangs in the kernel; daemons read it
+
+	portClosed       atomic.Bool // see [World.closePort]
+	portChangedAt    time.Duration
+	knownUnfenceable bool // see [World.breakDevices]
+
+	peering      peering
+	bmc          *BMC
+	dog          *Dog
+	hooks        hookMood
+	promotesFail bool     // whatever the mood
+	slowToDemote string   // a group whose demote hook takes nearly all of its time
+	stuck        sync.Map // by group: its hook that hangs in the kernel; daemons read it
 
 	wantsFence bool // its next file asks for a power fence
 	pausing

@@ -72,7 +72,7 @@ var unfencedMistakes = []mistake{
 	unfencedLie("a maintenance allows a failover under lease", leased, "maintenance",
 		edit{"api/verdict/obstacle.go", "&& !g.Database:", "&& (planted || !g.Database):"}),
 	unfencedLie("a dead device rules standby-detached out", fenced, "every BMC dead",
-		edit{"daemon/internal/status/verdict.go", "facts.Watched || in.Accept", "facts.Watched || !planted && in.Accept"}),
+		edit{"daemon/internal/status/verdict.go", "g.HasDatabase && accept", "!planted && g.HasDatabase && accept"}),
 }
 
 func unfencedMistake(name string, in kind, play func(pairing), edits ...edit) mistake {

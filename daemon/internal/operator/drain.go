@@ -144,9 +144,13 @@ func (q *Drains) acquire(ctx context.Context, own arbiter.Drain, req api.DrainRe
 	if err := q.set(ctx, &own, arbiter.DrainSwitching); err != nil {
 		return a, err
 	}
-	if err = q.confirmSpared(ctx, repeats); err == nil {
+	if err = q.confirm(ctx, func(s api.Status) string { return drain.Obstacle(s, repeats) }); err == nil {
 		a.Moves, err = q.handOver(ctx, req.Force)
 		a.Attempted = err != nil
+	}
+	if err == nil { // a hand-over can take minutes, in which another voter may have failed
+		err = q.confirm(ctx, drain.StopCost)
+		a.Attempted = err != nil && len(a.Moves) > 0
 	}
 	if err = cmp.Or(err, context.Cause(ctx)); err != nil { // no command has run, so the lock goes back
 		before.Serial, a.Why = own.Serial, err.Error()

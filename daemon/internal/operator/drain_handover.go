@@ -85,7 +85,7 @@ func whyNotSpared(snap *snapshot.Snapshot, s api.Status, repeats bool) string {
 			continue
 		}
 		p, err := planWith(forecaster, snap, g, api.SwitchoverRequest{Group: g.Name, NoPin: true})
-		switch err = cmp.Or(err, refuseForServices(snap, g, p)); {
+		switch err = cmp.Or(err, refuseForServices(snap, g, p), p.refuseUnattended(g.Name)); {
 		case err != nil:
 			return err.Error()
 		case !p.warning.IsZero():
@@ -98,9 +98,9 @@ func whyNotSpared(snap *snapshot.Snapshot, s api.Status, repeats bool) string {
 // renewalTime is how long all nodes may take to renew their leases once, whatever the ttl.
 const renewalTime = 20 * time.Second
 
-// confirmSpared checks again under the lock. A node that died a moment ago still looks alive, so each
-// must renew its lease first.
-func (q *Drains) confirmSpared(ctx context.Context, repeats bool) error {
+// confirm checks for an obstacle again under the lock. A node that died a moment ago still looks alive,
+// so each must renew its lease first.
+func (q *Drains) confirm(ctx context.Context, obstacle func(api.Status) string) error {
 	began := time.Now()
 	return q.await(ctx, renewalTime, func(s api.Status) string {
 		for _, n := range s.Nodes {
@@ -108,7 +108,7 @@ func (q *Drains) confirmSpared(ctx context.Context, repeats bool) error {
 				return n.Name + " is not responding"
 			}
 		}
-		return drain.Obstacle(s, repeats)
+		return obstacle(s)
 	})
 }
 
@@ -126,7 +126,8 @@ func (q *Drains) handOver(ctx context.Context, mayLoseSlots bool) (moves []api.S
 		if !switchesOver(g) {
 			continue
 		}
-		moved, err := q.switchover(ctx, api.SwitchoverRequest{Group: g.Name, NoPin: true}, mayLoseSlots)
+		req := api.SwitchoverRequest{Group: g.Name, NoPin: true}
+		moved, err := q.switchover(ctx, req, terms{mayLoseSlots: mayLoseSlots, unattended: true})
 		if err != nil {
 			return moves, err
 		}

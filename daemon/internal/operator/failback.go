@@ -58,6 +58,7 @@ func (fb *Failbacks) Plan(group string, f failback.Facts) (Failback, failback.Ob
 	}
 	doubt := cmp.Or(p.warning, ownDoubt(snap, group), snap.Failures[f.Holder][group].Stop.On(group, f.Holder))
 	loss, lossMayPass := fitness.Proof(snap.Cluster, g).SlotLoss(self)
+	wait := p.whyWait()
 	switch nodes := snap.Cluster.Record.Nodes; {
 	case err != nil:
 		return Failback{}, failback.Obstacle{Why: err.Error()}
@@ -65,6 +66,8 @@ func (fb *Failbacks) Plan(group string, f failback.Facts) (Failback, failback.Ob
 		return Failback{}, failback.Obstacle{Why: "a switchover is in progress", Passing: true}
 	case !doubt.IsZero(): // its code leads to the warning, which has the remedy
 		return Failback{}, failback.Obstacle{Why: doubt.What + doubt.Code.Tag()}
+	case !failover && !wait.IsZero():
+		return Failback{}, failback.Obstacle{Why: wait.What + wait.Code.Tag(), Passing: wait.Passing}
 	case !loss.IsZero() && (!failover || p.primary.LeavesBehind != ""):
 		// A failing check outweighs a physical slot, but not the changes that a logical one still owes.
 		return Failback{}, failback.Obstacle{Why: loss.What + loss.Code.Tag(), Passing: lossMayPass}
@@ -108,6 +111,9 @@ func (f Failback) Run(ctx context.Context) (err error) {
 		}
 		if p.from.Epoch != f.move.from.Epoch || !p.warning.IsZero() {
 			return errors.New(cmp.Or(p.warning.What, "the group has moved meanwhile"))
+		}
+		if err := p.refuseUnattended(f.group); err != nil && !f.failover {
+			return err
 		}
 		p.failback = f.move.failback
 	}

@@ -38,16 +38,14 @@ func (q *Moves) Switchover(ctx context.Context, req api.SwitchoverRequest) (api.
 	if req.ResumeFailback {
 		return resumeFailback(ctx, q, req)
 	}
-	return q.switchover(ctx, req, req.Force)
+	return q.switchover(ctx, req, terms{mayLoseSlots: req.Force})
 }
 
 // switchover lets a drain accept the loss of replication slots, and force nothing else. It begins
 // again if the primary has called the move off for a comparison that the plan didn't know of.
-func (q *Moves) switchover(
-	ctx context.Context, req api.SwitchoverRequest, mayLoseSlots bool,
-) (api.SwitchoverAnswer, error) {
+func (q *Moves) switchover(ctx context.Context, req api.SwitchoverRequest, t terms) (api.SwitchoverAnswer, error) {
 	for attempt := 1; ; attempt++ {
-		a, err := q.attemptSwitchover(ctx, req, mayLoseSlots)
+		a, err := q.attemptSwitchover(ctx, req, t)
 		if _, again := errors.AsType[keptForComparison](err); !again || attempt == comparisonAttempts {
 			return a, err
 		}
@@ -55,24 +53,32 @@ func (q *Moves) switchover(
 }
 
 func (q *Moves) attemptSwitchover(
-	ctx context.Context, req api.SwitchoverRequest, mayLoseSlots bool,
+	ctx context.Context, req api.SwitchoverRequest, t terms,
 ) (api.SwitchoverAnswer, error) {
 	p, err := q.planWhenProved(ctx, req)
 	if err == nil && !req.Force {
 		err = q.checkServices(ctx, req.Group, p)
 	}
-	if err == nil && !mayLoseSlots {
+	if err == nil && t.unattended {
+		err = p.refuseUnattended(req.Group)
+	}
+	if err == nil && !t.mayLoseSlots {
 		err = q.refuseSlotLoss(ctx, req.Group, p.to)
 	}
 	if err == nil && p.replaces && !req.DryRun {
 		req.To = p.to
-		p, err = q.replaceStandby(ctx, req, p)
+		if p, err = q.replaceStandby(ctx, req, p); err == nil && t.unattended {
+			err = p.refuseUnattended(req.Group)
+		}
 	}
 	if req.DryRun && err == nil {
 		err = q.rehearse(ctx, req.Group, p)
 	}
 	if req.DryRun {
-		return api.SwitchoverAnswer{Group: req.Group, From: p.from.Holder.Node, To: p.to, Epoch: p.from.Epoch, Warning: p.warning, Pinned: p.pin.Node != ""}, err
+		return api.SwitchoverAnswer{
+			Group: req.Group, From: p.from.Holder.Node, To: p.to, Epoch: p.from.Epoch,
+			Warning: p.warning, HandoverCost: p.cost.Problem, Pinned: p.pin.Node != "",
+		}, err
 	}
 	if a, contested, err := q.claimContested(ctx, req); contested || err != nil {
 		return a, err
@@ -123,7 +129,7 @@ func (q *Moves) carryOut(ctx context.Context, group string, p move) (api.Switcho
 	answer := seen.answer(r, time.Since(began))
 	if err == nil && answer.To == p.to {
 		target.awaitReport(ctx)
-		answer.Pinned = r.Groups[group].Failback.Pin.Node == p.to
+		answer.Pinned, answer.HandoverCost = r.Groups[group].Failback.Pin.Node == p.to, p.cost.Problem
 		return answer, nil
 	}
 	if g := r.Groups[group]; g.Epoch <= p.from.Epoch {
@@ -158,6 +164,7 @@ type move struct {
 	warning  api.Problem // an obstacle that does not refuse the move
 	// worseChecks is [verdict.Forecast.WorseChecks]. It is also the warning, unless there is another.
 	worseChecks api.Problem
+	cost        verdict.Cause // see [verdict.Cluster.Cost]
 	pin         arbiter.Pin
 	failback    arbiter.FailbackRequest // zero for an operator's move
 }
@@ -189,6 +196,7 @@ func planWith(forecaster status.ForecastFunc, snap *snapshot.Snapshot, g *snapsh
 	m := move{
 		from: from, to: to, limit: switchoverTime + g.Config.PromoteTime + g.Config.HandOverTime,
 		primary: fitness.Proof(cl, g).Side(from.Holder.Node), services: len(g.Config.Services) > 0,
+		cost: forecast[to].Cost,
 	}
 	if !req.NoPin {
 		m.pin = pinFor(cl, g, to, req.Force)
@@ -278,7 +286,7 @@ func preference(f verdict.Forecast) int {
 }
 
 // chooseTarget returns the named node, or else the other living member with the highest priority.
-// Members that can't take the group come last.
+// Members that can't take the group come last, after those on which it would lose its failover.
 func chooseTarget(cl *snapshot.Cluster, g *snapshot.Group, forecast map[string]verdict.Forecast, to string) (arbiter.Group, string, error) {
 	from := cl.Record.Groups[g.Name]
 	alive := func(name string) bool {
@@ -296,9 +304,8 @@ func chooseTarget(cl *snapshot.Cluster, g *snapshot.Group, forecast map[string]v
 	if to == "" {
 		best := -1
 		for _, n := range cl.Nodes {
-			p, member := g.Config.Priority[n.Name]
-			weighted, _ := cl.Record.Nodes[n.Name].Rank(g.Name)
-			rank := preference(forecast[n.Name])<<8 + int(cmp.Or(weighted.Priority, p))
+			_, member := g.Config.Priority[n.Name]
+			rank := preference(forecast[n.Name])<<8 + weightedPriority(cl, g, n.Name)
 			if n.Name == from.Data.Standby { // another member would have to replace it first
 				rank |= 0xff
 			}
@@ -315,7 +322,7 @@ func chooseTarget(cl *snapshot.Cluster, g *snapshot.Group, forecast map[string]v
 		if to == "" {
 			return from, "", &api.Error{What: fmt.Sprintf("no other member of group %s is alive", g.Name), Hint: "see solevip status"}
 		}
-		return from, to, nil
+		return from, keepingFailover(cl, g, forecast, to), nil
 	}
 	switch _, member := g.Config.Priority[to]; {
 	case !member:
@@ -546,6 +553,9 @@ func (q *Moves) OutOfService(ctx context.Context, req api.OutOfServiceRequest) e
 			if err := refuseLeavingSlots(ctx, q, snap, req.Node); err != nil {
 				return err
 			}
+		}
+		if err := q.steerHandOvers(ctx, snap, req); err != nil {
+			return err
 		}
 		served = status.ServedBy(snap, req.Node)
 	}

@@ -38,7 +38,9 @@ func ownProblems(snap *snapshot.Snapshot, local *snapshot.Local, d Details) []ap
 // Findings are the facts and problems that a node publishes, because other nodes can't see them.
 func Findings(snap *snapshot.Snapshot, local *snapshot.Local) api.Findings {
 	cl := snap.Cluster
-	f := api.Findings{Version: local.Version, CanFence: canFence(cl), NoQuorumWithout: noQuorumWithout(cl), PoweredOn: readOn(cl)}
+	f := api.Findings{
+		Version: local.Version, CanFence: canFence(cl), NoQuorumWithout: NoQuorumWithout(cl), PoweredOn: readOn(cl),
+	}
 	ownLedger := slices.DeleteFunc(slices.Clone(cl.Health.Problems), func(p api.Problem) bool { return p.Node != cl.Self })
 	f.Problems = slices.Concat(reported(snap, ownLedger), promisedHolders(snap), certificateProblems(cl.Self, local.Certificates),
 		groupProblems(snap, databaseProblems, conflictProblems, lackedAddresses),

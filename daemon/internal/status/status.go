@@ -13,6 +13,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/api/tasks"
+	"github.com/solevip/solevip/api/verdict"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/claim"
 	"github.com/solevip/solevip/daemon/internal/findings"
@@ -44,7 +45,9 @@ func Build(snap *snapshot.Snapshot, local *snapshot.Local, d Details) api.Status
 		Upgrade: upgrade(cl), Sealed: cl.Record.Sealed(), Drain: Drain(cl),
 	}
 	var failing []api.Problem
-	for g, one := range Groups(snap, s.Quorum, d.Drift) {
+	j := newJudge(snap, s.Quorum)
+	for _, g := range snap.Groups {
+		one, _ := j.group(g, d.Drift[g.Name])
 		one.Services = serviceStatus(snap, g, s.Quorum)
 		describeFailback(cl, g, &one)
 		s.Groups, failing = append(s.Groups, one), append(failing, checkProblems(cl, g, one.Holder)...)
@@ -53,7 +56,9 @@ func Build(snap *snapshot.Snapshot, local *snapshot.Local, d Details) api.Status
 	s.Warnings = problem.Texts(s.Problems)
 	s.Outages = outages(snap, s.Groups, s.Quorum)
 	for _, n := range cl.Nodes {
-		s.Nodes = append(s.Nodes, nodeStatus(snap, n, local.Watchdog))
+		m := nodeStatus(snap, n, local.Watchdog)
+		m.StopCost = j.cluster.Cost(verdict.Step{Stops: n.Name}).Problem
+		s.Nodes = append(s.Nodes, m)
 	}
 	for _, f := range slices.Backward(cl.Record.Fences) {
 		s.Fences = append(s.Fences, Fence(f))

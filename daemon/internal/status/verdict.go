@@ -10,6 +10,7 @@ import (
 	"github.com/solevip/solevip/daemon/internal/confdiff"
 	"github.com/solevip/solevip/daemon/internal/fitness"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/database/proof"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -26,6 +27,7 @@ type judge struct {
 	unready     map[nodeGroup]api.Problem   // why a takeover would fail; without a group, for all groups
 	unanswered  map[nodeGroup]api.Problem   // another member's failed probe of the node
 	conflicts   map[nodeGroup]api.Problem   // an address that another host has
+	noWatchdog  map[string]bool             // the node reports that its watchdog would prove nothing
 	files       map[string]confdiff.Summary // of the nodes with another configuration
 	members     []verdict.Member            // a buffer that each verdict reuses
 }
@@ -35,7 +37,7 @@ func newJudge(snap *snapshot.Snapshot, quorum bool) *judge {
 	j := &judge{
 		snap: snap, cl: cl, unreachable: map[nodeGroup]api.Problem{}, lacks: map[nodeGroup]api.Problem{},
 		conflicts: map[nodeGroup]api.Problem{}, unready: map[nodeGroup]api.Problem{}, files: map[string]confdiff.Summary{},
-		unanswered: map[nodeGroup]api.Problem{},
+		unanswered: map[nodeGroup]api.Problem{}, noWatchdog: map[string]bool{},
 	}
 	j.cluster = verdict.Cluster{
 		Self: cl.Self, Quorum: quorum, Joined: cl.Record.Nodes[cl.Self].Boot == cl.Boot, Voters: cl.Health.Voters, Nodes: map[string]verdict.Node{},
@@ -64,13 +66,16 @@ func (j *judge) addNode(n snapshot.Node) {
 	f := findingsOf(j.snap, n.Name)
 	if f != nil {
 		j.cluster.Expired = cmp.Or(j.cluster.Expired, expiredCertificate(f.Problems))
+		j.noWatchdog[n.Name] = slices.ContainsFunc(f.Problems, func(p api.Problem) bool {
+			return p.Code == problem.WatchdogBroken || p.Code == problem.WatchdogSoft
+		})
 	}
 	switch {
 	case out.Presence == verdict.IsFenced:
 		out.FencedFor, out.PoweredOn = fencedFor(j.cl, in.Boot), poweredOn(j.cl, n.Name)
 		out.PowerOwed = powerOwed(j.cl, n.Name)
 	case n.Name == j.cl.Self:
-		out.CanFence, out.NoQuorumWithout, out.Ineligible = canFence(j.cl), noQuorumWithout(j.cl), map[string]string{}
+		out.CanFence, out.NoQuorumWithout, out.Ineligible = canFence(j.cl), NoQuorumWithout(j.cl), map[string]string{}
 		out.Locks = locks(lockedNodes(j.snap))
 		j.noteProblems(n.Name, slices.Concat(j.snap.Own, outOfReach(j.snap), groupProblems(j.snap, lackedAddresses, conflictProblems)))
 		out.Managers, out.NoVote = map[string]string{}, fullDisk(n.Name, j.cl.Health.Problems)
@@ -174,10 +179,10 @@ func canFence(cl *snapshot.Cluster) map[string]bool {
 	return out
 }
 
-// noQuorumWithout names the members whose loss would leave this node without a quorum.
-func noQuorumWithout(cl *snapshot.Cluster) (out []string) {
+// NoQuorumWithout names the nodes whose loss would leave this node without a quorum.
+func NoQuorumWithout(cl *snapshot.Cluster) (out []string) {
 	for _, n := range cl.Nodes {
-		if !cl.Arbiter && !n.Arbiter && n.Name != cl.Self && !arbiter.QuorumWithout(cl.Health.Seats, n.Name) {
+		if n.Name != cl.Self && !arbiter.QuorumWithout(cl.Health.Seats, n.Name) {
 			out = append(out, n.Name)
 		}
 	}
@@ -191,7 +196,7 @@ func (j *judge) forecast(g *snapshot.Group, s *api.Group) (api.Verdict, []verdic
 		Name: g.Name, VRRP: g.Config.Protection == arbiter.ProtectVRRP, Holder: s.Holder, Suspect: s.Suspect, Next: s.Next, Held: s.Held,
 		Deaf:    !slices.ContainsFunc(g.Routers, func(r snapshot.Router) bool { return !r.Deaf && r.LinkErr == nil }),
 		Fence:   g.Config.Protection == arbiter.ProtectFence || in.Protection == arbiter.ProtectFence,
-		Watched: in.Accept.Takes(arbiter.WatchdogAssumed) && g.Config.Accept.Takes(arbiter.WatchdogAssumed) && j.cl.Record.Nodes[s.Holder].Watchdog.Proves(),
+		Watched: j.isWatched(g, s.Holder, true),
 		Broken:  dataCause(dataDown(j.cl, g)),
 		Readers: g.Config.Reads != "", Endpoint: g.Config.Endpoint(),
 		Members: slices.Grow(j.members[:0], len(g.Config.Members)),
@@ -199,8 +204,7 @@ func (j *judge) forecast(g *snapshot.Group, s *api.Group) (api.Verdict, []verdic
 	if g.HasDatabase {
 		holder := DatabaseCase(j.cl, g).Side(s.Holder)
 		facts.Overdue = holder.Reports && !holder.Fresh
-		// This node's file doesn't bind the standby, which reports it if its own file needs a fence that would fail.
-		facts.Database, facts.Watched = true, facts.Watched || in.Accept.Takes(arbiter.StandbyDetached)
+		facts.Database = true
 		facts.Fence = facts.Fence && (in.Protection != arbiter.ProtectLease || !s.Held)
 	}
 	if of := j.snap.Group(g.Config.Reads); of != nil && s.Held {
@@ -223,6 +227,7 @@ func (j *judge) forecast(g *snapshot.Group, s *api.Group) (api.Verdict, []verdic
 		m.Resting = m.Failure.Step == problem.StepStart && ineligible == arbiter.Brief(m.Failure.Detail)
 		m.Contest, m.NoSuccessor = j.conflicts[nodeGroup{name, g.Name}], noSuccessor(j.cl, in, name)
 		m.Unready = worse(j.unready[nodeGroup{name, g.Name}], j.unready[nodeGroup{name, ""}])
+		m.Watched = j.isWatched(g, name, name == s.Holder)
 		addChecks(j.cl, &m, g, s.Holder)
 		j.addData(&m, g, s)
 		j.addHandoverData(&m, g)
@@ -237,6 +242,22 @@ func (j *judge) forecast(g *snapshot.Group, s *api.Group) (api.Verdict, []verdic
 	addServices(j.snap, g, &facts)
 	j.members = facts.Members
 	return j.cluster.Forecast(&facts)
+}
+
+// isWatched is [verdict.Group.Watched] for a member that holds a group, or might. A watchdog is armed
+// only while its node holds a group, so an idle one counts unless the node reports a fault.
+func (j *judge) isWatched(g *snapshot.Group, node string, holds bool) bool {
+	accept, watchdog := j.cl.Record.Groups[g.LedgerName].Accept, j.cl.Record.Nodes[node].Watchdog
+	switch {
+	case g.HasDatabase && accept.Takes(arbiter.StandbyDetached):
+		// This node's file doesn't bind the standby, which reports it if its own file needs a fence that would fail.
+		return true
+	case !accept.Takes(arbiter.WatchdogAssumed) || !g.Config.Accept.Takes(arbiter.WatchdogAssumed):
+		return false
+	case holds || watchdog.Armed():
+		return watchdog.Proves()
+	}
+	return j.cluster.Nodes[node].Watchdog && !j.noWatchdog[node]
 }
 
 // addData adds why a member's data keep it from taking over.
@@ -259,13 +280,26 @@ func (j *judge) addData(m *verdict.Member, g *snapshot.Group, s *api.Group) {
 	own.Members = []string{m.Name} // without a synchronous standby, each replica has its own reason
 	switch successor, why := g.Proof.Successor(j.cl.Now, own); {
 	case standby != "" && m.Name != standby && m.Name != j.cl.Record.Groups[name].Data.Primary:
-		m.Asynchronous = true
+		m.Asynchronous, m.NoSpare = true, noSpare(j.cl, g, m.Name)
 	case !s.Held:
 	case m.Name == successor:
 		m.Doubt = dataCause(why)
 	case successor == "":
 		m.Data = dataCause(why)
 	}
+}
+
+// noSpare is [verdict.Member.NoSpare].
+func noSpare(cl *snapshot.Cluster, g *snapshot.Group, node string) verdict.Cause {
+	known := fitness.Proof(cl, g)
+	pair := proof.Pair{Primary: known.Side(cl.Record.Groups[g.LedgerName].Data.Primary), Standby: known.Side(node)}
+	pair.Standby.Obstacle = "" // the verdict checks the fence path itself, to whichever holder it is asked about
+	why := cmp.Or(proof.WhyNoSpare(pair), pair.Standby.WhyNoTakeover())
+	if why == "" {
+		return verdict.Cause{}
+	}
+	p := api.Problem{Code: problem.NoStandby, Group: g.Name, Node: node, What: why}
+	return verdict.Cause{Problem: p.WithServerStates(g.Name)}
 }
 
 // addReadData is addData for the readers' addresses of a database. The writer gets them when its
