@@ -202,9 +202,6 @@ func (k *Keeper) promoteOrRestoreStandby(
 
 // prepareSwap reports whether a follower that has all of the log will be able to connect at once.
 func (k *Keeper) prepareSwap(ctx context.Context) bool {
-	if !k.o.Server.Abilities().Swaps {
-		return false
-	}
 	ctx, cancel := context.WithTimeout(ctx, swapTime)
 	defer cancel()
 	err := k.o.Server.PrepareSwap(ctx)

@@ -134,6 +134,7 @@ func (s *switchover) demoteOrUndo(ctx context.Context, epoch uint64) error {
 		failpoint.Reach("keeper.switchover.demoted")
 		if s.watch != nil && !s.forced() {
 			k.o.Server.StepDown(ctx)
+			k.record(control.SteppedDown{})
 		}
 		return nil
 	}

@@ -47,9 +47,6 @@ func (p *process) Start(ctx context.Context, role database.Role) error {
 	if err != nil {
 		return err
 	}
-	if role != database.Replica {
-		p.lifecycle.handedOver.Store(nil)
-	}
 	if !p.pg.postmaster().Runs() {
 		if err := p.prepare(ctx, role); err != nil {
 			return err

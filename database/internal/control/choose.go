@@ -122,7 +122,7 @@ func (m *Machine) chooseStep(now time.Duration, own proof.Facts) (Step, string) 
 		return Restart, s.Logins.Problem().Text
 	case s.LockedOut:
 		return noStep, "the server is left as it is until solevip can log in"
-	case m.failover.why != "" && !takesWrites:
+	case m.failover.why != "" && !takesWrites && !m.role.steppedDown:
 		return noStep, "failing over to " + g.Data.Standby + ", because " + m.failover.why
 	case m.rebuildMayBegin():
 		return Rebuild, "rebuilding, because " + string(m.whyNeedsRebuild())

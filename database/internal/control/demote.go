@@ -154,6 +154,8 @@ func (SwitchoverPrepares) apply(m *Machine, now time.Duration) {
 	}
 }
 
+func (SteppedDown) apply(m *Machine, _ time.Duration) { m.role.steppedDown = true }
+
 func (e SwitchoverEnded) apply(m *Machine, now time.Duration) {
 	if m.switchovers.lastRefusal = arbiter.Brief(e.Refused); e.Refused != "" {
 		m.switchovers.refusals++

@@ -120,6 +120,8 @@ type (
 	DemotionBegan struct{ Planned, Stopped bool }
 	// SwitchoverPrepares is answered with [Flush] if that is worth it.
 	SwitchoverPrepares struct{}
+	// SteppedDown says that a switchover has demoted the server, and the standby has all of its commits.
+	SteppedDown struct{}
 	// SwitchoverEnded has the reason for a refusal, or "".
 	SwitchoverEnded struct{ Refused string }
 	// StandbyProved says that a new standby has all commits: see [Machine.BeginProof].

@@ -160,13 +160,14 @@ func (m *Machine) giveStandbyItsTurn(now time.Duration) {
 
 // chooseWhileDown starts a server once its role is certain. As the primary it keeps the commits that
 // no replica acknowledged, and then couldn't follow the standby. As a replica it discards them.
+// A switchover leaves no such commits, and the next primary's commits wait for this start.
 func (m *Machine) chooseWhileDown(now time.Duration) (Step, string) {
 	g, promoted := m.ledger, m.isPromotedForLease()
 	standby := g.serverOf(g.Data.Standby)
 	startHasFailed := m.steps.last == Start && m.steps.failures > 0
 	standbyReportsDown := g.standbyMayTakeOver() && !standby.Up && standby.Reports
 	switch {
-	case (!promoted || g.CutOff) && g.hasStandby():
+	case (!promoted || g.CutOff) && g.hasStandby() && !m.role.steppedDown:
 		return noStep, "the server will be started once the next primary is known"
 	case m.server.Process == dbstate.ProcessRuns && !startHasFailed:
 		return noStep, "waiting for the server, which is running but not responding"

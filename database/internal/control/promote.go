@@ -30,6 +30,8 @@ type roleState struct {
 	inPhase [phaseCount]bool
 	// neverWritable says that a promotion began on a read-only server, and didn't reach the ledger.
 	neverWritable bool
+	// steppedDown says that the standby has all of this server's commits: see [SteppedDown].
+	steppedDown bool
 }
 
 // In reports whether a phase is in progress.
@@ -53,6 +55,7 @@ func (e Began) apply(m *Machine, _ time.Duration) {
 	if g := m.ledger; e.Phase == Promotion {
 		hadRole := g.isStandby() || g.isPrimary() && g.Data.Epoch != 0
 		m.role.neverWritable = m.role.epoch == 0 && !m.server.Writable && hadRole
+		m.role.steppedDown = false
 	}
 }
 
@@ -151,7 +154,7 @@ func (g ledgerView) canFollowAtOnce(node string) bool {
 	m, _ := g.findMember(node)
 	s := g.serverOf(node)
 	daemonIsHealthy := m.Alive && m.Report.Note == ""
-	serverIsHealthy := s.Trusted && s.Up && !s.Stopped && s.Breaks == "" && s.FullDisk == ""
+	serverIsHealthy := s.Trusted && !s.Stopped && s.Breaks == "" && s.FullDisk == "" // PostgreSQL is restarting
 	return !g.Sealed && !m.Async && daemonIsHealthy && serverIsHealthy
 }
 

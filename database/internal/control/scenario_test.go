@@ -49,6 +49,7 @@ import (
 //	verified [ERROR]      end that comparison, also after it was told to stop; "locked" is such an error
 //	cursor TEXT           the background pass saves its place, after two seconds of work
 //	demote [planned]      begin a demotion, which "done demotion" ends
+//	stepped-down          that demotion has left the standby with all commits
 //
 // Indented lines are the machine's answers. -rewrite writes them.
 func TestScenarios(t *testing.T) {
@@ -172,6 +173,8 @@ func (p *player) play(line string) {
 		p.roleLane = "demotion"
 		p.step(DemotionBegan{Planned: rest == "planned"})
 		p.step(UpkeepPaused{})
+	case "stepped-down":
+		p.step(SteppedDown{})
 	case "signals", "found", "verified", "cursor":
 		p.playVerification(verb, rest)
 	default:

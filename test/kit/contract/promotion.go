@@ -40,9 +40,7 @@ func switchover(c *cluster) {
 	clients.stop()
 	m.StepDown(c.ctx())
 	s := c.catchUp(next)
-	if next.Abilities().Swaps {
-		c.must(next, "PrepareSwap", next.PrepareSwap(c.ctx()))
-	}
+	c.must(next, "PrepareSwap", next.PrepareSwap(c.ctx()))
 	c.makeWritable(next, true)
 	c.swap(s.Position)
 }
