@@ -30,6 +30,7 @@ type Parts struct {
 //   - ExecStop also runs when systemd gives the server up, as after an OOM kill. SERVICE_RESULT says so.
 //   - A stop that interrupts a start runs ExecStopPost only.
 //   - A failed ExecCondition skips the start, and does not leave the unit failed.
+//   - ExecCondition runs before the package's ExecStartPre, so even a start that fails removes the notes.
 //   - Units stop in the reverse order of their start, so the daemon outlives the server.
 //
 // The empty ExecStop removes the package's commands, which would stop the server first.
@@ -42,12 +43,12 @@ After=solevip.service
 
 [Service]
 `)
+	fmt.Fprintf(&b, "ExecCondition=+/bin/sh -c 'rm -f %s %s %s'\n", u.stopping(), u.stopped(), u.own())
 	if parts.Asks {
 		b.WriteString("# At boot the daemon may not know the role yet. It starts the server as soon as it does.\n")
 		fmt.Fprintf(&b, `ExecCondition=+/bin/sh -c '[ "$$(systemctl is-system-running)" != starting ] || %s db role %s --condition --run-dir %s >/dev/null'`+"\n",
 			p.Program, p.Group, p.RunDir)
 	}
-	fmt.Fprintf(&b, "ExecStartPre=+/bin/sh -c 'rm -f %s %s %s'\n", u.stopping(), u.stopped(), u.own())
 	b.WriteString(parts.Start)
 	b.WriteString(u.watchLines()) // first, so that no stop falls between the two
 	fmt.Fprintf(&b, "ExecStopPost=+/bin/sh -c 'mkdir -p %s; if [ -e %s ] || systemctl list-jobs --no-legend %s | grep -qw stop; then touch %s; fi'\n",

@@ -52,7 +52,7 @@ func TestTheUnitTellsAStopFromACrash(t *testing.T) {
 		{"systemd has given it up", "ExecStopPost", "SAYS=", false, false},
 		{"it is stopped", "ExecStop", "MAINPID=7,SERVICE_RESULT=success", true, false},
 		{"it has stopped", "ExecStopPost", "SAYS=", true, true},
-		{"it is started", "ExecStartPre", "SAYS=", false, false},
+		{"it is started, whatever comes of that", "ExecCondition", "SAYS=", false, false},
 		{"its start was interrupted by a stop", "ExecStopPost", "SAYS=9 db.service stop running", true, true},
 	} {
 		if !play(t, text, event.key, strings.Split(event.env, ",")...) {
@@ -125,7 +125,7 @@ func TestSolevipsOwnStopIsNoOperatorsEvenIfItsCallerEnds(t *testing.T) {
 	if stop(); u.Stopped().Ordered {
 		t.Error("the server stays stopped")
 	}
-	play(t, text, "ExecStartPre")
+	play(t, text, "ExecCondition")
 	if stop(); !u.Stopped().Ordered {
 		t.Error("a later stop isn't respected")
 	}
