@@ -11,10 +11,11 @@ import (
 	"unicode/utf8"
 
 	"github.com/solevip/solevip/internal/host/proc"
+	"github.com/solevip/solevip/internal/host/userspace"
 )
 
 // gates are the files that let units start. Their paths contain the boot id, so a power cut closes
-// them even if the run directory is on a disk.
+// them even if the run directory is on a disk. A soft reboot keeps that id: see [gates.closeAtStart].
 type gates struct{ runDir string }
 
 const gateDir = "may-run"
@@ -41,6 +42,14 @@ func (g gates) path(id string) (string, error) {
 		return "", errors.New("the kernel's boot id can't be read")
 	}
 	return filepath.Join(g.runDir, gateDir, strings.ReplaceAll(boot, "-", ""), id), nil
+}
+
+// closeAtStart has a soft reboot close the gates that a daemon has left open, before their units start.
+func (g gates) closeAtStart() error {
+	if err := g.check(); err != nil {
+		return err
+	}
+	return userspace.RemoveAtStart(filepath.Join(g.runDir, gateDir, "*", "*"))
 }
 
 // isOpen is true in case of doubt.

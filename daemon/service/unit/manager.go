@@ -58,6 +58,9 @@ func (m *Manager) Sync(ctx context.Context) error {
 		return context.Cause(ctx)
 	}
 	var errs []error
+	if len(m.o.Units) > 0 {
+		errs = append(errs, m.gates.closeAtStart())
+	}
 	var listed []string
 	for _, name := range m.o.Units {
 		if CheckName(name) != nil {

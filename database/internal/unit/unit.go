@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/internal/host/systemctl"
 	"github.com/solevip/solevip/internal/problem"
@@ -25,7 +26,7 @@ type Unit struct {
 
 // Named is the service with this name, which may lack its suffix.
 func Named(name string) Unit {
-	return Unit{Name: strings.TrimSuffix(name, ".service") + ".service", Notes: "/run/solevip-units"}
+	return Unit{Name: strings.TrimSuffix(name, ".service") + ".service", Notes: database.UnitNotes}
 }
 
 // stopping exists from the beginning of an ordered stop, and stopped from its end. Each start

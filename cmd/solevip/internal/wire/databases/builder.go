@@ -72,6 +72,11 @@ func (b *Builder) ForGroup(g config.Group, kernel *vip.Kernel) (*daemon.Database
 		return nil, nil
 	}
 	s := b.servers[g.Name]
+	if s.Unit != "" || s.err != nil {
+		if err := database.ForgetStopsAtStart(); err != nil {
+			b.env.Log.Warn("after a soft reboot, the database server may need systemctl start", "error", err)
+		}
+	}
 	kind, _ := dbkind.Lookup(c.Kind) // config has refused an unknown kind
 	s.options = &daemon.Database{
 		Product: kind.Title, Peers: serversOf(g), AloneAfter: c.AloneAfterDuration, Never: c.Never, DownAfter: c.DownAfter, CloseWithin: c.CloseWithin,
