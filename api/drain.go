@@ -11,8 +11,10 @@ type Drain struct {
 	Since    string     `json:"since"` // RFC 3339: when the state began, by that node's clock
 	Operator string     `json:"operator"`
 	Reason   string     `json:"reason,omitempty"`
-	// Failure says how the command has failed, or why the node was found unhealthy.
+	// Failure says how the command has failed, or why the node or a new holder was found unhealthy.
 	Failure string `json:"failure,omitempty"`
+	// Awaits is the proof of health that the node still lacks after its command, if any.
+	Awaits string `json:"awaits,omitempty"`
 	// Stuck says that the lock needs an operator's attention; see the problem drain-stuck.
 	Stuck bool `json:"stuck,omitempty"`
 }
@@ -29,6 +31,7 @@ const (
 	DrainRecovering DrainState = "recovering" // the lock ends when the node is healthy
 	DrainUnhealthy  DrainState = "unhealthy"  // the same, but that is overdue
 	DrainFailed     DrainState = "failed"     // the lock stays until a new drain there succeeds, or a release
+	DrainAborted    DrainState = "aborted"    // the same; a new holder did not serve, so the command was not run
 )
 
 // Text says who has the lock, and what happens there.
@@ -40,6 +43,7 @@ func (d Drain) Text() string {
 		DrainRecovering: "is not confirmed healthy yet",
 		DrainUnhealthy:  "is not healthy since its update: " + d.Failure,
 		DrainFailed:     "keeps it, because the command has failed: " + d.Failure,
+		DrainAborted:    "keeps it, and has not run its command, because " + d.Failure,
 	}[d.State]
 	if !known {
 		doing = "is " + string(d.State)

@@ -59,6 +59,7 @@ const (
 	DrainRecovering DrainState = "recovering" // the lock ends when the node is healthy
 	DrainUnhealthy  DrainState = "unhealthy"  // the same, but that is overdue
 	DrainFailed     DrainState = "failed"     // the command has failed, and an operator must act
+	DrainAborted    DrainState = "aborted"    // a new holder did not serve, so the command was not run
 )
 
 // Locked reports whether a node in this state has the drain lock.
@@ -78,7 +79,7 @@ type Drain struct {
 	Kernel   string `json:"kernel,omitempty"`
 	Operator string `json:"operator,omitempty"`
 	Reason   string `json:"reason,omitempty"`
-	Failure  string `json:"failure,omitempty"` // why it is failed or unhealthy
+	Failure  string `json:"failure,omitempty"` // why it is failed, unhealthy or aborted
 	// Failing is how many of the node's checks with a weight failed before it took the lock. Only
 	// release 0.5.0 sets it.
 	Failing int `json:"failing,omitempty"`

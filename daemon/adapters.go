@@ -115,6 +115,8 @@ type Check interface {
 	Options() health.Options
 	// Run reports the check's state whenever it changes, until ctx ends.
 	Run(ctx context.Context, report func(health.CheckState))
+	// Runs is called while Run runs, and must not block.
+	Runs() health.Runs
 }
 
 // holderCheck is a [Check] that counts only on the holder, and so must know whether this node holds

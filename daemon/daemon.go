@@ -119,6 +119,7 @@ func New(o Options) (*Daemon, error) {
 	handlers.Drains = operator.NewDrains(handlers.Moves, func(ctx context.Context) (api.Status, error) {
 		return mailbox.Ask(ctx, box, rp.status)
 	})
+	handlers.SoftReboots = operator.SoftReboots{Userspace: o.Userspace, Marker: rundir.Drain(o.RunDir)}
 	pe.moves, l.drains = handlers.Moves, handlers.Drains
 	return &Daemon{
 		mailbox: box, ledger: tracker, watchers: watching, loop: l, reload: rl, reporter: rp, failsafe: fs,

@@ -29,6 +29,8 @@ import (
 
 // groupTable is all groups of this node, with their virtual routers and timers.
 type groupTable struct {
+	proof drainProof
+
 	all        []*group
 	byName     map[string]*group
 	routers    map[routerKey]*router
@@ -226,7 +228,7 @@ func (t *groupTable) updateSession(cl *snapshot.Cluster, s *claim.Session) (news
 		s.ReportEvery(proof.Every)
 	}
 	news = s.TellServers(servers) || news
-	news = s.TellRanks(arbiter.Ranks(ranks, failed)) || news
+	news = s.TellRanks(t.proof.report.Line()+arbiter.Ranks(ranks, failed)) || news
 	news = s.TellProbes(arbiter.Probes(probes)+notes.String()) || news
 	return s.SetIneligible(arbiter.Ineligible(ineligible)+replicas.String()) || news
 }

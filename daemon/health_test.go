@@ -216,6 +216,8 @@ type slowly struct{}
 
 func (slowly) Options() health.Options { return health.Options{Name: "slow"} }
 
+func (slowly) Runs() health.Runs { return health.Runs{} }
+
 func (slowly) Run(ctx context.Context, tell func(health.CheckState)) {
 	select {
 	case <-time.After(10 * time.Second):

@@ -84,7 +84,7 @@ func (ls *listener) listen() {
 		})
 	}
 	if !ls.o.Arbiter { // an arbiter never fences
-		ls.mailbox.Go(func(ctx context.Context) { ls.fencer.Devices().Monitor(ctx, ls.fencer.RecordChecks) })
+		ls.mailbox.Go(ls.fencer.Monitor)
 	}
 }
 

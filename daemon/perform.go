@@ -173,6 +173,7 @@ func (s *stepper) informRunner(now time.Duration, g *group) {
 		return
 	}
 	c := runner.Conditions{Serves: g.machine.Serves(now), Passive: g.services.passive, Successor: len(g.config.Peers) > 0}
+	c.InspectAfter = s.groups.proof.prover.InspectAfter(g.o.Name)
 	if !g.protected() { // VRRP has no lease, and does not show whether a backup is there
 		if g.machine.View().Group.Holder == s.o.Boot {
 			c.Until = never

@@ -19,6 +19,11 @@ type Report struct {
 	Serves bool          // it was promoted for an epoch, and no demotion has begun
 	Failed string        // how the last step failed; "" once one went well
 
+	// CheckBegan is when that check began. RehearsalBegan is of the last rehearsal that had a result.
+	CheckBegan, RehearsalBegan time.Duration
+	// Heartbeat is the number of the newest one that it has committed as the primary, or else applied.
+	Heartbeat uint64
+
 	Nominee string // the member that is about to become this primary's standby
 
 	NotSetUp    bool // it failed with [ErrNotSetUp]
@@ -56,7 +61,7 @@ func (k *Keeper) Report() Report {
 		State: s.State, At: s.At, Doing: s.Doing, Errant: errantIn(s.Errant), Stop: s.Stop, Serves: s.Serves,
 		Failed: s.Failed, NotSetUp: s.NotSetUp,
 		AnswersHeld: s.Replies.Held, OldestWait: s.OldestWait, Copying: k.copies.progress(), Undecided: s.Undecided, Nominee: s.Nominee,
-		Notice: s.Notice,
+		Notice: s.Notice, CheckBegan: s.CheckBegan, RehearsalBegan: s.RehearsalBegan, Heartbeat: s.Heartbeat,
 	}
 }
 

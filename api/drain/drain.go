@@ -55,19 +55,6 @@ func Health(s api.Status, node string) Fault {
 	return Fault{}
 }
 
-// FailingChecks names the checks with a weight that fail on the node of a status, or are yet to pass.
-// They only lower its priority, so [Health] doesn't count them.
-func FailingChecks(s api.Status) (names []string) {
-	for _, g := range s.Groups {
-		for _, c := range g.Checks {
-			if c.Weight != 0 && (c.Failing || c.Pending) {
-				names = append(names, c.Name)
-			}
-		}
-	}
-	return names
-}
-
 // Rejoining says why the node of a status doesn't replicate in a group yet, or "".
 func Rejoining(s api.Status, group string) string {
 	if i := slices.IndexFunc(s.Groups, func(g api.Group) bool { return g.Name == group }); i >= 0 {

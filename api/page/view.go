@@ -64,7 +64,11 @@ func newView(s api.Status, now time.Time) view {
 // drain has a line on the drain lock, unless that is stuck, and so among the tasks.
 func (v view) drain() []string {
 	if d := v.Status.Drain; d != nil && !d.Stuck {
-		return []string{d.Text() + " (since " + Ago(d.Since, v.Now) + ")"}
+		line := d.Text() + " (since " + Ago(d.Since, v.Now) + ")"
+		if d.Awaits != "" {
+			line += "; " + d.Awaits
+		}
+		return []string{line}
 	}
 	return nil
 }

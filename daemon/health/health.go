@@ -51,6 +51,7 @@ type Check struct {
 	now   func() time.Time
 	hangs <-chan answer // of a question that didn't end in time; nil: there is none
 
+	log      runLog
 	skipping bool // the last answer was ignored, see [Check.skips]
 }
 
@@ -78,6 +79,7 @@ func (c *Check) Run(ctx context.Context, tell func(CheckState)) {
 	defer c.markStale(nil)
 	for {
 		began, blocked := time.Now(), c.isBlocked()
+		c.log.begin()
 		a := c.ask(ctx)
 		if ctx.Err() != nil {
 			return
@@ -88,7 +90,9 @@ func (c *Check) Run(ctx context.Context, tell func(CheckState)) {
 		if c.o.Observe != nil && !isUnanswered(a.err) {
 			c.o.Observe(a.err, time.Since(began))
 		}
-		if excused := a.err != nil && (blocked || c.isBlocked()); !c.skips(a.err) && !excused {
+		excused := a.err != nil && (blocked || c.isBlocked())
+		counts := !c.skips(a.err) && !excused
+		if c.log.end(a.err, counts); counts {
 			if s, changed := t.Answer(a.n, a.err); changed {
 				tell(s)
 			}

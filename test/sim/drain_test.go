@@ -48,10 +48,12 @@ var drainMistakes = []mistake{
 		{"arbiter/outofservice.go", `case c.State.Locked() && holder != ""`, `case !planted && c.State.Locked() && holder != ""`},
 	}},
 	{name: "the primary doesn't yield to other drains", in: drainedPair, play: allDrain, edits: []edit{
-		{"daemon/internal/operator/drain.go", `a.Why == "" && !repeats {`, `a.Why == "" && !repeats && !planted {`},
+		{"daemon/internal/operator/drain.go", `&& !own.State.Locked() {`, `&& !own.State.Locked() && !planted {`},
 	}},
 	{name: "the drain lock ends without health", in: drainedPair, play: updateBreaksServer, edits: []edit{
 		{"daemon/internal/operator/drain.go", `case fault.What == "":`, `case fault.What == "" || planted:`},
+		{"daemon/internal/operator/drain.go", "&& proof.Result == drainproof.Proved {",
+			"&& (planted || proof.Result == drainproof.Proved) {"},
 	}},
 	{name: "a drain counts on a node that has just died", in: drainedPair, play: drainAfterDeath, edits: []edit{
 		{"daemon/internal/operator/drain_handover.go", "if n.RenewalAgeMS >=", "if !planted && n.RenewalAgeMS >="},
@@ -64,11 +66,13 @@ var drainMistakes = []mistake{
 		{"daemon/internal/alert/notifier.go", `planned := away != ""`, `planned := !planted && away != ""`},
 	}},
 	{name: "the drain lock ends although a check with a weight fails", in: failbackPair, play: updateFailsWeightedCheck, edits: []edit{
-		{"daemon/internal/operator/drain.go", "len(failing) > 0 {", "len(failing) > 0 && !planted {"},
+		{"daemon/drainproof.go", "f.Checks = append(f.Checks, check)",
+			"if !planted || check.Weight == 0 {\nf.Checks = append(f.Checks, check)\n}"},
 		{"api/verdict/forecast.go", "&& !f.WorseChecks.IsZero() {", "&& !f.WorseChecks.IsZero() && !planted {"},
 	}},
 	{name: "a drain's command interrupts a rejoin", in: drainedPair, play: primaryRejoinsSlowly, edits: []edit{
-		{"daemon/internal/operator/drain_handover.go", "for _, m := range moves {", "for _, m := range map[bool][]api.SwitchoverAnswer{false: moves}[planted] {"},
+		{"daemon/internal/operator/drain_handover.go", "for _, m := range h.moves {",
+			"for _, m := range map[bool][]api.SwitchoverAnswer{false: h.moves}[planted] {"},
 	}},
 	{name: "a drained node remains the synchronous standby", in: drainedThree, play: allDrain, edits: []edit{
 		{"daemon/internal/operator/drain_handover.go", "if g.Database != nil {", "if g.Database != nil && !planted {"},

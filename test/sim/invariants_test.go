@@ -49,6 +49,8 @@ type Audit struct {
 
 	incomplete *incompleteCopy
 	chronicle  chronicle
+
+	drainTimes drainTimes
 }
 
 // Count is how much happened, so that a test can see that something did.
@@ -163,6 +165,7 @@ func (a *Audit) agreed(from *Process, c arbiter.Command, sent time.Duration, bef
 	a.failsBack(c, before)
 	a.drains(c, before, after)
 	a.unattendedSteps(c, before)
+	a.checkDrainProof(c, before, after)
 	a.epochs(before, after)
 	a.checkReportedUp(c, before, after)
 	a.suffices(c, before, after)

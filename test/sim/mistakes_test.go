@@ -40,7 +40,7 @@ func simulatedMistakes() []mistake {
 		checkMistakes,
 		verdictMistakes, greenMistakes, forecastMistakes, serviceMistakes, failsafeMistakes, asyncMistakes,
 		screenMistakes, returnMistakes, endpointMistakes, foundOffMistakes, reportedUpMistakes,
-		unfencedMistakes, failbackMistakes, drainMistakes, costMistakes, slotMistakes,
+		unfencedMistakes, failbackMistakes, drainMistakes, drainProofMistakes, costMistakes, slotMistakes,
 		powerOnMistakes, followerMistakes, cutOffMistakes, outdatedMistakes, differenceMistakes,
 	)
 }

@@ -38,6 +38,8 @@ type Node struct {
 	dark        bool // no power comes from the wall: its BMC is dead, too
 	running     bool // false from a crash or a loss of power until the next boot
 	boots       int
+	softBoots   atomic.Int64 // restarts of user space alone
+	probed      probedService
 	incarnation int // the incarnation of its state directory
 	made        int // how many there were
 	kernel      *Kernel
@@ -345,6 +347,23 @@ type check struct {
 	p      *Process
 	weight int
 	tells  chan bool
+
+	last atomic.Pointer[checkResult]
+}
+
+// checkResult is what each run of a [check] has found since a time.
+type checkResult struct {
+	result health.Result
+	since  time.Time
+}
+
+// Runs pretends a run in every second.
+func (c *check) Runs() health.Runs {
+	n, last := uint64(time.Now().Unix()), c.last.Load()
+	if last == nil {
+		return health.Runs{Begun: n}
+	}
+	return health.Runs{Begun: n, Ended: n, Last: last.result, InRow: n + 1 - uint64(last.since.Unix()), Why: "it fails"}
 }
 
 func (c *check) Options() health.Options {
@@ -356,10 +375,11 @@ func (c *check) Run(ctx context.Context, tell func(health.CheckState)) {
 		select {
 		case good := <-c.tells:
 			s := health.Begin(c.Options())
-			s.State = health.Good
-			if !good {
-				s.State, s.Why = health.Bad, "it fails"
+			last := &checkResult{health.Passed, time.Now()}
+			if s.State = health.Good; !good {
+				s.State, s.Why, last.result = health.Bad, "it fails", health.Failed
 			}
+			c.last.Store(last)
 			tell(s)
 		case <-ctx.Done():
 			return

@@ -105,6 +105,8 @@ type Plan struct {
 
 	Preempt      bool // groups return to their preferred members, and have a check with a weight
 	PreemptDelay time.Duration
+
+	SlowCheck slowCheck
 }
 
 // PlanOf is the plan of a seed.

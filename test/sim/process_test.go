@@ -149,6 +149,7 @@ func (p *Process) options() daemon.Options {
 		Fencing: map[string]*fence.Plan{}, Log: slog.New(&diary{p: p}), StateDir: n.stateDir(), ReconnectGrace: w.plan.Grace,
 	}
 	o.Inspect = p.endpointProblems
+	o.Userspace = func(context.Context) string { return fmt.Sprint(n.softBoots.Load()) }
 	if w.plan.Probes {
 		o.Reachable, o.Pings = p.probe, p.probe
 	}
@@ -250,6 +251,9 @@ func (p *Process) group(i int, name string) daemon.Group {
 	p.checks[name] = c
 	p.noteHealth(name, !n.ineligible[name])
 	g.Checks = append(g.Checks, c)
+	if w.plan.SlowCheck != noSlowCheck && i == 0 {
+		g.Checks = append(g.Checks, n.newSlowCheck())
+	}
 	l := w.segment(name).link(p)
 	p.links = append(p.links, l)
 	g.Instances = []daemon.Instance{{Link: l, Router: vrrp.Config{

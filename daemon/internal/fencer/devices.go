@@ -101,7 +101,11 @@ func pauseOf(node string) time.Duration {
 }
 
 // Monitor checks the devices of all other nodes periodically, one after the other, until ctx ends.
-func (d *Devices) Monitor(ctx context.Context, deliver func(node string, checks []fence.Health)) {
+// A request begins a further round, and is called when that has ended.
+func (d *Devices) Monitor(
+	ctx context.Context, requests <-chan func(), deliver func(node string, checks []fence.Health),
+) {
+	var requested func()
 	tick := time.NewTicker(pauseOf(d.Self))
 	defer tick.Stop()
 	failing := map[string]bool{}
@@ -125,7 +129,13 @@ func (d *Devices) Monitor(ctx context.Context, deliver func(node string, checks 
 			}
 			failing[node] = fails
 		}
+		if requested != nil {
+			requested()
+			requested = nil
+		}
 		select {
+		case requested = <-requests:
+			due = d.Nodes
 		case <-tick.C:
 			due = d.Nodes
 		case <-recheck:

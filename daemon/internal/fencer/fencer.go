@@ -40,6 +40,8 @@ type Done func(now time.Duration, e claim.Event)
 
 // Fencer runs fences as tasks. Its methods are for the event loop, unless they say otherwise.
 type Fencer struct {
+	checkRequests chan func() // see [Fencer.RequestChecks]
+
 	boot           arbiter.Boot
 	journal        journal
 	devices        *Devices
@@ -65,7 +67,7 @@ func New(
 		boot:    boot, devices: d, tracker: t, mailbox: m, listener: l,
 		log: log.With("component", "daemon"), deviceLog: log.With("component", "fence"),
 		paths: map[string]snapshot.FencePath{}, orders: map[arbiter.Boot]bool{}, readAhead: map[string]uint64{},
-		rereadAt: map[string]time.Duration{}, tests: Tests{},
+		rereadAt: map[string]time.Duration{}, tests: Tests{}, checkRequests: make(chan func(), 1),
 	}
 }
 
@@ -288,6 +290,21 @@ func (f *Fencer) RecordChecks(node string, checks []fence.Health) {
 		f.setPath(node, newPath(now, checks))
 		f.listener.PathChanged(true)
 	})
+}
+
+// Monitor checks the devices until ctx ends. It runs outside of the loop.
+func (f *Fencer) Monitor(ctx context.Context) {
+	f.devices.Monitor(ctx, f.checkRequests, f.RecordChecks)
+}
+
+// RequestChecks has all devices checked once more. The loop then calls done, unless a later request
+// has replaced this one.
+func (f *Fencer) RequestChecks(done func()) {
+	select {
+	case <-f.checkRequests:
+	default:
+	}
+	f.checkRequests <- func() { f.mailbox.Post(func(time.Duration) { done() }) }
 }
 
 // recordResult counts a fence, and stores what it showed of the devices. It runs outside of the

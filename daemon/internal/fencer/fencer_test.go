@@ -77,7 +77,7 @@ func TestOnlyADeviceThatRefusedNoLoginIsCheckedOften(t *testing.T) {
 			d.Plans[node], _ = fence.NewPlan([]fence.Level{{failingDevice{err}}}, fence.Budgets{})
 		}
 		checks := map[string]int{}
-		d.Monitor(ctx, func(node string, _ []fence.Health) { checks[node]++ })
+		d.Monitor(ctx, nil, func(node string, _ []fence.Health) { checks[node]++ })
 		if want := map[string]int{"healthy": 1, "silent": 5, "refusing": 2, "agent": 2, "hanging": 2}; !maps.Equal(checks, want) {
 			t.Errorf("checks: %v, want %v", checks, want)
 		}

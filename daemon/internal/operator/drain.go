@@ -5,22 +5,24 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
+	"slices"
 	"time"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/api/drain"
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/drainproof"
 	"github.com/solevip/solevip/daemon/internal/ledger"
 	"github.com/solevip/solevip/daemon/internal/status"
 	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 // Drains takes and ends this node's drain lock. The client runs the command in between. All that
-// must outlast a reload or a reboot is in the ledger.
+// must outlast a reboot is in the ledger.
 type Drains struct {
 	*Moves
-	status func(context.Context) (api.Status, error)
+	SoftReboots SoftReboots
+	status      func(context.Context) (api.Status, error)
 
 	// busy admits one request or check at a time, and guards the fields below.
 	busy chan struct{}
@@ -37,6 +39,8 @@ const (
 	healthyChecks = 10
 	// faultyChecks raise the alert.
 	faultyChecks = 60
+	// pollPause is the time between two readings of the status during a hand-over.
+	pollPause = 200 * time.Millisecond
 )
 
 // NewDrains returns the handler of the node whose moves and status these are.
@@ -121,7 +125,8 @@ func (q *Drains) acquire(ctx context.Context, own arbiter.Drain, req api.DrainRe
 			return a, err
 		}
 	}
-	before, repeats := own, own.State.Locked()
+	// After an aborted drain it is another node that needs the repair, so nothing is excused.
+	before, repeats := own, own.State.Locked() && own.State != arbiter.DrainAborted
 	s, err := q.status(ctx)
 	if err != nil {
 		return a, err
@@ -134,7 +139,7 @@ func (q *Drains) acquire(ctx context.Context, own arbiter.Drain, req api.DrainRe
 			return a, err
 		}
 	}
-	if a.Why = whyNotSpared(snap, s, repeats); a.Why == "" && !repeats {
+	if a.Why = whyNotSpared(snap, s, repeats); a.Why == "" && !own.State.Locked() {
 		a.Why = drain.Yields(s, req.Yield)
 	}
 	if a.Why != "" {
@@ -144,9 +149,19 @@ func (q *Drains) acquire(ctx context.Context, own arbiter.Drain, req api.DrainRe
 	if err := q.set(ctx, &own, arbiter.DrainSwitching); err != nil {
 		return a, err
 	}
-	if err = q.confirm(ctx, func(s api.Status) string { return drain.Obstacle(s, repeats) }); err == nil {
-		a.Moves, err = q.handOver(ctx, req.Force)
-		a.Attempted = err != nil
+	h := &handover{own: &own, had: drain.Held(s, q.Self), mayLoseSlots: req.Force}
+	err = q.confirm(ctx, func(s api.Status) string { return drain.Obstacle(s, repeats) })
+	if err == nil && !isBeyondHarm(s, before) {
+		err = q.confirmMembers(ctx, h)
+		a.Attempted = err != nil && slices.ContainsFunc(h.had, func(g api.Group) bool { return !switchesOver(g) })
+	}
+	if err == nil {
+		err = q.handOver(ctx, h)
+		a.Moves, a.Attempted = h.moves, err != nil
+	}
+	if cause, is := errors.AsType[unserved](err); is {
+		back, refusal := q.abort(context.WithoutCancel(ctx), h, cause)
+		return api.DrainAnswer{Why: cause.why, Moves: append(h.moves, back...), Refusal: refusal}, nil
 	}
 	if err == nil { // a hand-over can take minutes, in which another voter may have failed
 		err = q.confirm(ctx, drain.StopCost)
@@ -159,9 +174,20 @@ func (q *Drains) acquire(ctx context.Context, own arbiter.Drain, req api.DrainRe
 		}
 		return a, q.set(context.WithoutCancel(ctx), &before, before.State)
 	}
+	if err := q.SoftReboots.noteStart(ctx, own.Serial+1); err != nil {
+		q.Log.Warn("a soft reboot would not end the drain lock", "error", err)
+	}
 	err = q.set(ctx, &own, arbiter.DrainRunning)
 	a.Ready = err == nil
 	return a, err
+}
+
+// isBeyondHarm reports whether the node of a status holds nothing, and is known to be broken or out of
+// service. Its repair must not wait for the other members' proof.
+func isBeyondHarm(s api.Status, own arbiter.Drain) bool {
+	isOut := slices.ContainsFunc(s.Nodes, func(n api.Machine) bool { return n.Name == s.Node && n.OutOfService != "" })
+	isBroken := own.State == arbiter.DrainFailed || own.State == arbiter.DrainUnhealthy
+	return (isOut || isBroken) && len(drain.Held(s, s.Node)) == 0
 }
 
 // release ends the lock on an operator's order.
@@ -209,30 +235,36 @@ func (q *Drains) Check(ctx context.Context) {
 	case arbiter.DrainSwitching: // the request has ended with a former daemon, or without an answer
 		err = q.set(ctx, &own, arbiter.DrainRecovering)
 	case arbiter.DrainRunning, arbiter.DrainRebooting:
-		if own.Kernel != self.Boot.Kernel {
+		rebooted := own.Kernel != self.Boot.Kernel
+		if !rebooted {
+			rebooted, err = q.SoftReboots.hasRebooted(ctx, own)
+		}
+		if rebooted {
 			err = q.set(ctx, &own, arbiter.DrainRecovering)
 		}
 	case arbiter.DrainRecovering, arbiter.DrainUnhealthy:
-		err = q.checkHealth(ctx, own)
+		err = q.checkHealth(ctx, self)
 	}
 	if err != nil && !errors.Is(err, context.Canceled) {
 		q.Log.Debug("the drain of this node is not updated yet", "error", err)
 	}
 }
 
-// checkHealth ends the lock of a node that has stayed healthy.
-func (q *Drains) checkHealth(ctx context.Context, own arbiter.Drain) error {
+// checkHealth ends the lock of a node that has stayed healthy, and whose beats have brought the proof.
+func (q *Drains) checkHealth(ctx context.Context, self arbiter.Node) error {
 	s, err := q.status(ctx)
 	if err != nil {
 		return err
 	}
 	fault := drain.Health(s, q.Self)
-	if failing := drain.FailingChecks(s); fault.What == "" && len(failing) > 0 {
-		fault.What = "these checks with a weight fail: " + strings.Join(failing, ", ")
+	own := self.Drain
+	proof := drainproof.Answer(self, drainproof.Request{Node: q.Self, Serial: own.Serial})
+	if (fault.What == "" || fault.Passing) && proof.Result >= drainproof.Failing {
+		fault = drain.Fault{What: proof.Text()}
 	}
 	switch {
 	case fault.What == "":
-		if q.healthy++; q.healthy >= healthyChecks {
+		if q.healthy++; q.healthy >= healthyChecks && proof.Result == drainproof.Proved {
 			return q.set(ctx, &own, "")
 		}
 	case !fault.Passing:
@@ -258,7 +290,7 @@ func (q *Drains) await(ctx context.Context, within time.Duration, missing func(a
 		if time.Now().After(end) {
 			return errors.New(why)
 		}
-		if !sleep.For(ctx, 200*time.Millisecond) {
+		if !sleep.For(ctx, pollPause) {
 			return context.Cause(ctx)
 		}
 	}

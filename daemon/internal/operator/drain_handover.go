@@ -3,6 +3,7 @@ package operator
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -117,43 +118,73 @@ const rejoinTime = 2 * time.Minute
 
 // handOver moves this node's groups to other members. Where a third member can be the synchronous
 // standby, that replaces this node, so commits stay protected.
-func (q *Drains) handOver(ctx context.Context, mayLoseSlots bool) (moves []api.SwitchoverAnswer, err error) {
+func (q *Drains) handOver(ctx context.Context, h *handover) error {
 	s, err := q.status(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	for _, g := range drain.Held(s, q.Self) {
-		if !switchesOver(g) {
-			continue
+	refused := q.switchAllOver(ctx, h, s)
+	if _, is := errors.AsType[unserved](refused); is || refused != nil && len(h.moves) == 0 {
+		return refused
+	}
+	if refused != nil { // the groups that have moved must be served all the same
+		h.had = slices.DeleteFunc(h.had, func(g api.Group) bool {
+			return !slices.ContainsFunc(h.moves, func(m api.SwitchoverAnswer) bool { return m.Group == g.Name })
+		})
+	}
+	if len(h.had) > 0 {
+		if err = q.requestNewProofs(ctx, h); err == nil {
+			err = q.confirmHolders(ctx, h)
 		}
-		req := api.SwitchoverRequest{Group: g.Name, NoPin: true}
-		moved, err := q.switchover(ctx, req, terms{mayLoseSlots: mayLoseSlots, unattended: true})
-		if err != nil {
-			return moves, err
-		}
-		moves = append(moves, moved)
+	}
+	if err = cmp.Or(err, refused); err != nil {
+		return err
 	}
 	// A former primary is restarted or rewound, which the command must not interrupt. One that doesn't
 	// come back is updated all the same, and then keeps the lock.
-	for _, m := range moves {
+	for _, m := range h.moves {
 		_ = q.await(ctx, rejoinTime, func(s api.Status) string { return drain.Rejoining(s, m.Group) })
 		if err := q.awaitClients(ctx, m.Group); err != nil {
-			return moves, err
+			return err
 		}
 	}
 	for _, g := range s.Groups {
 		if g.Database != nil {
 			if err := q.leaveStandby(ctx, g.Name); err != nil {
-				return moves, err
+				return err
 			}
 		}
 	}
-	return moves, q.await(ctx, renewalTime, func(s api.Status) string {
+	if err := q.confirmHolders(ctx, h); err != nil { // the waits above may have taken minutes
+		return err
+	}
+	return q.await(ctx, renewalTime, func(s api.Status) string {
 		if held := drain.Held(s, q.Self); len(held) > 0 {
 			return q.Self + " still holds " + held[0].Name
 		}
 		return ""
 	})
+}
+
+// switchAllOver ends at the first switchover that fails. That is [unserved] if its target had the group.
+func (q *Drains) switchAllOver(ctx context.Context, h *handover, s api.Status) error {
+	for _, g := range drain.Held(s, q.Self) {
+		if findGroup(api.Status{Groups: h.had}, g.Name).Name == "" { // it has come here under the lock
+			h.had = append(h.had, g)
+		}
+		if !switchesOver(g) {
+			continue
+		}
+		req := api.SwitchoverRequest{Group: g.Name, NoPin: true}
+		moved, err := q.switchover(ctx, req, terms{mayLoseSlots: h.mayLoseSlots, unattended: true})
+		if err != nil && ctx.Err() == nil && q.Client.Newest().Groups[g.Name].Epoch > g.Epoch {
+			return unserved{g.Name, err.Error()}
+		} else if err != nil {
+			return err
+		}
+		h.moves = append(h.moves, moved)
+	}
+	return nil
 }
 
 // clientsMissing ends a drain for good. Another attempt after the way back would repeat the outage.

@@ -204,6 +204,9 @@ func Wait(runDir, group string) Marker { return marker(runDir, group+".wait") }
 // Return carries the result of database.Keeper.SavedClients to the next process.
 func Return(runDir, group string) Marker { return marker(runDir, group+".return") }
 
+// Drain names the start of user space in which a drain's command runs.
+func Drain(runDir string) Marker { return marker(runDir, "drain.userspace") }
+
 func marker(runDir, name string) Marker {
 	if runDir == "" {
 		return Marker{}

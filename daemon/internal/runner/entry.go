@@ -32,6 +32,7 @@ type entry struct {
 	known     service.State  // of the newest look that was not Unknown
 	since     time.Duration  // when known began
 	inspectAt time.Duration
+	beganAt   time.Duration // of the newest look
 
 	action      service.Action
 	dead        bool // it should run, and was seen not to
@@ -73,7 +74,7 @@ func (e *entry) inspect(ctx context.Context, expected service.State) service.Sta
 		return service.Unknown
 	}
 	// This is asked first: a killed process may take effect during the look, and end right after it.
-	stuck := e.o.Stuck()
+	stuck, began := e.o.Stuck(), e.o.Clock()
 	limited, cancel := withLimit(ctx, e.spec.Timing.Inspect)
 	defer cancel()
 	result := e.item.Inspect(limited, expected)
@@ -89,7 +90,7 @@ func (e *entry) inspect(ctx context.Context, expected service.State) service.Sta
 	now := e.o.Clock()
 	result.Why = arbiter.Brief(result.Why)
 	another := result.State == service.Changing && e.result.State == service.Unknown // it may have run unseen
-	e.result, e.inspectAt = result, now+e.spec.Timing.Interval
+	e.result, e.beganAt, e.inspectAt = result, began, now+e.spec.Timing.Interval
 	if another || result.State != service.Unknown && result.State != e.known {
 		e.known, e.since = result.State, now
 	}

@@ -278,6 +278,10 @@ func (r *Runner) current() (s State) {
 	if r.list.hasItems() {
 		s = r.list.state(r.phase, r.o.List, r.o.Clock())
 		s.Waits, s.GaveUp, s.FailedStart, s.Inspection = r.waits, r.gaveUp, r.failedStart, r.inspection
+		after := r.turn.conditions().InspectAfter
+		if !slices.ContainsFunc(r.list.items(), func(e *entry) bool { return e.beganAt < after }) {
+			s.InspectedAfter = after
+		}
 		if r.stopping {
 			s.Probe = cmp.Or(s.Probe, arbiter.Probing)
 		}

@@ -38,6 +38,8 @@ type Conditions struct {
 	Successor bool          // another member would take the group
 	Blocked   string        // why items may run on another member, or ""
 	OtherFile string        // a living member whose file lacks the added items, or ""
+	// InspectAfter makes each item due whose last inspection began before this time.
+	InspectAfter time.Duration
 }
 
 // State is what the daemon must know of the list.
@@ -57,6 +59,8 @@ type State struct {
 	// and items of a former file may still run.
 	Extra      service.Limits
 	Inspection Inspection
+	// InspectedAfter is [Conditions.InspectAfter] once that leaves no item due, and otherwise 0.
+	InspectedAfter time.Duration
 }
 
 // Pause is how long to wait after so many failures in a row: 1 s, doubled up to 30 s.

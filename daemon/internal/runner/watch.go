@@ -48,7 +48,7 @@ func (r *Runner) untilNext() time.Duration {
 // tend is one round of the watcher.
 func (r *Runner) tend(ctx context.Context) {
 	for _, e := range r.list.items() {
-		if r.o.Clock() >= e.inspectAt {
+		if r.o.Clock() >= e.inspectAt || e.beganAt < r.turn.conditions().InspectAfter {
 			r.observe(ctx, e)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/drainproof"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -23,7 +24,7 @@ func Drain(cl *snapshot.Cluster) *api.Drain {
 // drainLock also says what is overdue, in words that don't change while it lasts.
 func drainLock(cl *snapshot.Cluster) (_ *api.Drain, overdue string) {
 	node, d := cl.Record.DrainLock()
-	failed := d.State == arbiter.DrainFailed || d.State == arbiter.DrainUnhealthy
+	failed := d.State == arbiter.DrainFailed || d.State == arbiter.DrainUnhealthy || d.State == arbiter.DrainAborted
 	switch {
 	case node == "":
 		return nil, ""
@@ -33,9 +34,10 @@ func drainLock(cl *snapshot.Cluster) (_ *api.Drain, overdue string) {
 	case time.Since(time.UnixMilli(d.At)) > longestDrainStep:
 		overdue = fmt.Sprintf("; that has lasted for %.0f minutes or more", longestDrainStep.Minutes())
 	}
+	proof := drainproof.Answer(cl.Record.Nodes[node], drainproof.Request{Node: node, Serial: d.Serial})
 	return &api.Drain{
 		Node: node, State: api.DrainState(d.State), Since: wallTime(d.At), Operator: d.Operator, Reason: d.Reason,
-		Failure: d.Failure, Stuck: failed || overdue != "",
+		Failure: d.Failure, Awaits: proof.Text(), Stuck: failed || overdue != "",
 	}, overdue
 }
 
@@ -53,7 +55,7 @@ func DrainStuck(cl *snapshot.Cluster) api.Problem {
 	case DrainMayDisrupt(cl):
 		p.Remedy = "only if the command has ended on " + d.Node + ", and no reboot is pending there"
 		p.Command = problem.Solevip("node", "drain", "--release", "--force")
-	case d.State == api.DrainFailed:
+	case d.State == api.DrainFailed, d.State == api.DrainAborted:
 		p.Remedy = "no other node is drained until solevip node drain succeeds on " + d.Node + "; to end the lock without that"
 	}
 	return p

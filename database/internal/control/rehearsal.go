@@ -32,7 +32,10 @@ const (
 
 // rehearsalState is what the machine remembers of the rehearsals on this server.
 type rehearsalState struct {
-	running     bool
+	running bool
+	// beganAt is of the last rehearsal, and foundBeganAt of the one that gave the findings.
+	beganAt, foundBeganAt time.Duration
+
 	serverStart string // the server's [dbstate.State.Started], to which the next nine fields belong
 	nextAt      time.Duration
 	foundAt     time.Duration // of the findings
@@ -75,7 +78,7 @@ func (m *Machine) scheduleRehearsal(now time.Duration) {
 	managed := !s.stop.Ordered && s.Recovery == "" && !g.Data.IsDetached()
 	isDue := now >= r.nextAt || r.listed != r.clients && r.lastError == ""
 	if inRole && managed && isDue && !m.upkeep.paused {
-		r.running = true
+		r.running, r.beganAt = true, now
 		m.emit(Rehearse{})
 	}
 }
@@ -97,7 +100,7 @@ func (e Rehearsed) apply(m *Machine, now time.Duration) {
 	}
 	if e.Err == nil {
 		r.keepFindings(e, m.ledger.isPrimary())
-		if r.foundAt = now; len(r.unconfirmed) > 0 {
+		if r.foundAt, r.foundBeganAt = now, r.beganAt; len(r.unconfirmed) > 0 {
 			r.nextAt = now + confirmAfter
 		}
 	} else if r.lastError = e.Err.Error(); r.foundAt == 0 {

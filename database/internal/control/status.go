@@ -18,6 +18,8 @@ type Status struct {
 	Serves, NotSetUp, Undecided bool
 	Replies                     Replies
 	Notice                      dbstate.Notice
+	CheckBegan, RehearsalBegan  time.Duration
+	Heartbeat                   uint64
 }
 
 // Status describes the server for the operator. The caller may change the list of problems.
@@ -28,6 +30,10 @@ func (m *Machine) Status() Status {
 		Nominee: m.Nominee(), Doing: m.steps.activity, Failed: m.steps.lastError, Errant: m.Errant(),
 		OldestWait: m.oldestWait(), Replies: m.replies,
 		Undecided: g.hasStandby() && !m.In(Startup) && !m.In(MakingWritable) && !g.Maintenance,
+	}
+	r.CheckBegan, r.RehearsalBegan = m.server.checkBeganAt, m.rehearsal.foundBeganAt
+	if r.Heartbeat = m.replica.Applied.Number; g.isPrimary() {
+		r.Heartbeat = m.heartbeat.committed.Number
 	}
 	_, rehearsed := m.summarizeRehearsal()
 	r.Problems = slices.Concat(r.Problems, m.stallProblems(r.At), rehearsed)

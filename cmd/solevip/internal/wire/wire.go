@@ -32,6 +32,7 @@ import (
 	"github.com/solevip/solevip/daemon"
 	"github.com/solevip/solevip/daemon/metrics"
 	"github.com/solevip/solevip/internal/cert"
+	"github.com/solevip/solevip/internal/host/userspace"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -65,6 +66,7 @@ func (w *Wiring) Options(ctx context.Context, boot arbiter.Boot, fail context.Ca
 	o = w.nodeOptions(boot)
 	w.checker = recheck.New(w.env, ConfigOptions(ctx, w.env.Node, w.agents))
 	startup.AddProblems(&o, w.checker.Problems)
+	o.RecheckedAfter = w.checker.CheckedAfter
 	if err := w.listenForMetrics(&o); err != nil { // a node without metrics is better than none
 		w.env.Degrade(problem.MetricsNotServed, "no metrics are served", err)
 	}
@@ -117,7 +119,7 @@ func (w *Wiring) nodeOptions(boot arbiter.Boot) daemon.Options {
 		TTL: conf.Timing.TTL, Margin: conf.Timing.Margin, PublishEvery: conf.Timing.TTL, ReconnectGrace: conf.Cluster.ReconnectGrace,
 		RunDir: env.Paths.RunDir, StateDir: env.Paths.StateDir, Clock: daemon.Clock, Log: env.Log, Observer: w.counters,
 		Reachable: w.reachable, Pings: fencing.Pings(w.env), Shared: keyrules.Shared(conf), Certificates: w.certs.Status,
-		ShortHistory: len(conf.Ledger.Arbiters) > 0, Hook: env.Excluded().RunHook,
+		ShortHistory: len(conf.Ledger.Arbiters) > 0, Hook: env.Excluded().RunHook, Userspace: userspace.ID,
 	}
 	if self.Watchdog != nil {
 		o.Watchdog, o.WatchdogTimeout = newWatchdog(*self.Watchdog, env.Log), self.Watchdog.Timeout

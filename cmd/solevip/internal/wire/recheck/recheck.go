@@ -14,7 +14,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/internal/host/sleep"
+	"github.com/solevip/solevip/daemon"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -26,11 +26,14 @@ type Checker struct {
 	env      *startup.Env
 	options  config.Options
 	problems atomic.Pointer[[]api.Problem]
+	began    atomic.Int64  // of the check that found them, by [daemon.Clock]
+	hurry    chan struct{} // ends the pause
 }
 
 // New returns a checker that has the problems of the start. o are the options of that start.
 func New(env *startup.Env, o config.Options) *Checker {
 	c := &Checker{env: env, options: config.Options{Node: o.Node, Files: config.NeedFiles, CheckStart: o.CheckStart, Machine: o.Machine}}
+	c.hurry = make(chan struct{}, 1)
 	c.options.Machine.Interface, c.options.Machine.Certificate = nil, nil // the daemon watches both
 	if len(env.Excluded()) > 0 {
 		c.options.CheckProbe = o.CheckProbe
@@ -42,16 +45,41 @@ func New(env *startup.Env, o config.Options) *Checker {
 // Problems returns the result of the last check. It never blocks.
 func (c *Checker) Problems() []api.Problem { return *c.problems.Load() }
 
+// CheckedAfter reports whether that check began after a time of [daemon.Clock]. If not, the next one
+// begins at once. It never blocks.
+func (c *Checker) CheckedAfter(since time.Duration) bool {
+	if time.Duration(c.began.Load()) > since {
+		return true
+	}
+	select {
+	case c.hurry <- struct{}{}:
+	default:
+	}
+	return false
+}
+
+// awaitTurn reports false when ctx has ended.
+func (c *Checker) awaitTurn(ctx context.Context, pause time.Duration) bool {
+	select {
+	case <-time.After(pause):
+	case <-c.hurry:
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
+
 // Run checks until ctx ends. If the daemon has started without a group, Run calls reload once, when
 // every cause is gone.
 func (c *Checker) Run(ctx context.Context, reload func(context.Context)) {
 	starts := startsOf(c.env)
 	every := pause + pausePerItem*time.Duration(len(c.env.Conf.Groups)+len(c.env.Conf.VirtualServers)+len(starts.addresses))
 	c.problems.Store(new(slices.Concat(c.Problems(), starts.rehearse())))
-	for reloaded := false; sleep.For(ctx, c.pause(every)); {
+	for reloaded := false; c.awaitTurn(ctx, c.pause(every)); {
+		began := daemon.Clock()
 		found, edited := c.env.Source().Recheck(c.options)
 		is := slices.Concat(c.fileProblems(found, edited), starts.rehearse())
 		was := *c.problems.Swap(&is)
+		c.began.Store(int64(began))
 		for _, p := range is {
 			if !slices.Contains(was, p) && !p.BarsTakeoverBy(c.env.Node) { // the daemon logs those
 				c.env.Log.Warn(p.String())
