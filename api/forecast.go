@@ -27,6 +27,15 @@ func (g Group) CanTakeOver(node string) bool {
 	return slices.ContainsFunc(g.Candidates, func(c Candidate) bool { return c.Node == node && c.CanTakeOver })
 }
 
+// IsLeftOutOfReaders reports whether g is a readers' group, and the asked node is an asynchronous
+// member of its database. That node is never fit for g, which is no fault.
+func (s Status) IsLeftOutOfReaders(g Group) bool {
+	return slices.ContainsFunc(s.Groups, func(of Group) bool {
+		return of.Name == g.Reads && of.Database != nil &&
+			slices.ContainsFunc(of.Database.Nodes, func(n DatabaseNode) bool { return n.Node == s.Node && n.Async })
+	})
+}
+
 // Handover is the forecast for a planned move of a group to a member.
 type Handover string
 

@@ -148,6 +148,8 @@ func Obstacle(s api.Status, repeats bool) string {
 		switch v := g.Verdict; {
 		case g.Next != "":
 			return "a switchover of " + g.Name + " is in progress"
+		case awaitsReplica(s, g) != "":
+			return awaitsReplica(s, g)
 		case AwaitsClients(g) != "": // even the node that is out of service may be the way back
 			return AwaitsClients(g)
 		case v.State == api.StateReady, v.Cause.Code == problem.OnlyMember, v.Cause.Code == problem.VRRPUnknown:
@@ -187,6 +189,7 @@ func Held(s api.Status, node string) []api.Group {
 const (
 	rankIdle = iota
 	rankStandby
+	rankReaders
 	rankHolder
 	rankPrimary
 )
@@ -198,6 +201,8 @@ func rank(s api.Status, node string) (highest int) {
 			return rankPrimary
 		case g.Holder == node && g.Reads == "":
 			highest = rankHolder
+		case g.Holder == node:
+			highest = max(highest, rankReaders)
 		case g.Protection == "vrrp" && g.Holder == "": // only its members hear the adverts
 			if node != s.Node && slices.Contains(g.Members, node) { // or two holders would wait for each other
 				highest = rankHolder

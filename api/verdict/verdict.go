@@ -70,15 +70,22 @@ func (c *Cluster) ofAddresses(g *Group) api.Verdict {
 // ofUp is the verdict on a group that serves: the first member without an obstacle can take over.
 func (c *Cluster) ofUp(g *Group) api.Verdict {
 	var obstacles []obstacle
+	lastResort := ""
 	for _, m := range g.Members {
 		if m.Name == g.Holder || m.Passive {
 			continue
 		}
-		o := c.againstTakeOver(g, m)
-		if o.IsZero() {
+		switch o := c.againstTakeOver(g, m); {
+		case !o.IsZero():
+			obstacles = append(obstacles, o)
+		case m.FitOnceAlone:
+			lastResort = m.Name
+		default:
 			return c.ready(g, m.Name)
 		}
-		obstacles = append(obstacles, o)
+	}
+	if lastResort != "" {
+		return c.ready(g, lastResort)
 	}
 	if len(obstacles) == 0 {
 		return because(api.StateNoFailover, g.Holder, onlyMember(g))

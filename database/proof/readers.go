@@ -1,49 +1,64 @@
 package proof
 
 import (
-	"cmp"
+	"fmt"
 	"time"
 )
 
-// LagsForReaders reports whether the partner is too far behind to serve readers, while the writer
-// could. Readers that the writer serves return at half the limit, so a lag near it moves them once.
-// A partner whose lag can't be seen counts as too far behind, and so does one that has restarted and
-// is about to be dropped. Data that nobody trusts, such as a backup on trial, do even without a limit,
-// and so does a server that refuses new clients.
-func (k Known) LagsForReaders(limit time.Duration, onPrimary bool) bool {
+// WhyNoReaders says why a replica must not have the readers' VIP, or "". holder has that VIP now, and
+// limit is max_lag, or 0.
+//
+// Each move closes the readers' connections, so the holder loses the VIP only for a proved fault. It
+// keeps it while it changes its source or its role. Any other replica must have followed the primary
+// since the last promotion. No text has a number that changes by itself.
+func (k Known) WhyNoReaders(node, holder string, limit time.Duration) string {
 	data := k.Record.Groups[k.Group].Data
-	primary, standby := k.Side(data.Primary), k.Side(data.Standby)
-	if onPrimary {
-		limit /= 2
-	}
+	s, primary := k.Side(node), k.Side(data.Primary)
+	follows := node == data.Standby || s.Receiving || s.Compared != 0 && s.Compared == data.Epoch
 	switch {
-	case !k.Alive(primary.Node) || !primary.Writable || primary.Applied == 0:
-		return false
-	case standby.Up && !standby.Trusted || standby.RefusesEverybody() && !primary.RefusesEverybody():
-		return true
-	case limit == 0:
-		return false
-	case !standby.Reports: // its daemon starts, or is of an older release: nothing moves for that
-		return onPrimary
-	case !standby.Up || standby.Data != primary.Data || standby.RunID != data.RunID:
-		return true
+	case data.IsDetached():
+		return "the database is detached"
+	case !s.Reports && (node == holder || node == data.Standby && (holder != data.Primary || limit == 0)):
+		return "" // its daemon starts, and nothing moves for that
+	case !s.Reports:
+		return node + " has not reported its database state yet"
+	case s.Leaves():
+		return "the database server of " + node + " is being stopped"
+	case !s.Up && node == holder && s.RunID != "":
+		return "" // a busy server may miss a check
+	case !s.Up:
+		return s.notUpReason().Why
+	case !s.Trusted: // such as a backup on trial
+		return Untrusted(node)
+	case s.Breaks != "" || s.Diverged() || s.DeadEnd != "":
+		return node + " is not a healthy replica"
+	case s.RefusesEverybody() && !primary.RefusesEverybody():
+		return "the database server of " + node + " refuses new clients"
+	case !follows && node != holder:
+		return node + " is not replicating from " + data.Primary
 	}
-	return primary.Applied > standby.Applied+uint64(limit/Every)
+	return k.whyBehindForReaders(s, holder, limit)
 }
 
-// NextForReaders names the member that is about to replace a standby which is dropped or out of
-// service, if it is good for readers. Otherwise it returns "".
-func (k Known) NextForReaders(limit time.Duration) string {
+// whyBehindForReaders compares a replica's heartbeats with the primary's. Readers that the primary
+// serves return at half the limit, so a lag near it moves them once.
+func (k Known) whyBehindForReaders(s Side, holder string, limit time.Duration) string {
 	data := k.Record.Groups[k.Group].Data
-	if data.Standby != "" && k.Record.Nodes[data.Standby].OutOfService == "" {
-		return ""
+	newest := k.Side(data.Primary)
+	if !k.Alive(newest.Node) || !newest.Writable || newest.Applied == 0 {
+		if newest = k.Side(data.Standby); s.Node == holder || s.Node == newest.Node || newest.Applied == 0 {
+			return "" // no other server is known to be better
+		}
 	}
-	primary := k.Side(data.Primary)
-	next := k.Side(cmp.Or(primary.Nominee, primary.Spare))
-	lags := next.ReplaysSlowly() || limit > 0 && primary.Applied > next.Applied+uint64(limit/Every)
-	// Fresh would be too strict: it is false for a moment whenever two beats of a node overlap.
-	if !k.Alive(primary.Node) || !primary.Waits || !next.Up || !k.Alive(next.Node) || lags || k.Obstacle(next.Node) != "" {
-		return ""
+	allowed := uint64(limit / Every)
+	if holder == data.Primary {
+		allowed /= 2
 	}
-	return next.Node
+	switch {
+	case !s.Receiving && newest.Applied > max(s.Received, s.Applied)+MaxLag && !s.Fed:
+		return s.Node + " is not replicating from " + data.Primary
+	case limit > 0 && (s.Data != newest.Data || newest.Applied > s.Applied+allowed):
+		return fmt.Sprintf("%s is too far behind for max_lag (%v)", s.Node, limit)
+	}
+	return ""
 }

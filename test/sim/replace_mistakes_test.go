@@ -45,8 +45,11 @@ var replacementMistakes = []mistake{
 		"case !planted && findFault(p.Primary, p.Standby).isSet():\n"+
 			"\t\treturn findFault(p.Primary, p.Standby)\n\tcase !r.Reports"),
 	{name: "the readers move by way of the primary", in: threeMembers(withReaders), play: ofTrio(trio.readersMoveOnce), edits: []edit{{
-		"daemon/internal/fitness/fitness.go", `if next != "" &&`, `if !planted && next != "" &&`,
+		"database/proof/readers.go", "case !follows && node != holder:",
+		"case !follows && node != holder, planted && node != data.Standby && node != holder:",
 	}}},
+	{name: "a drained primary hands over to the readers' replica", in: trioWithReaders, play: ofTrio(patchRound(0, 1, 2)),
+		edits: []edit{{"api/drain/readers.go", "d != nil && d.Standby", "!planted && d != nil && d.Standby"}}},
 }
 
 func replacementMistake(name string, play func(*World), file, before, after string) mistake {

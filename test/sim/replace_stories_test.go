@@ -362,7 +362,7 @@ func (t trio) loseBothDaemons() {
 func withReaders(p *Plan) { p.Groups, p.Readers = 2, true }
 
 func (t trio) readersMoveOnce() {
-	t.awaits("the standby serves the readers", func() bool { return t.former.n.answers("g2") })
+	t.putReadersOn(t.former)
 	before := t.ledger.record.Groups["g2"].Epoch
 	t.retireStandby()
 	t.runTo(t.now + 5*time.Second)

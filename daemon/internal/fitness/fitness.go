@@ -143,55 +143,6 @@ func Drained(cl *snapshot.Cluster, group string, c *snapshot.GroupConfig) bool {
 	return drains && slices.ContainsFunc(c.Members, able)
 }
 
-// ForReaders returns why the local node must not hold g, the readers' addresses of the database
-// group db, or "". db is nil if this node does not know that group.
-//
-// Only one node is fit for such a group, so it moves like any other. That node is the writer's
-// partner. It is the writer while the partner is missing, on standby or too far behind. The
-// readers stay where they are while an outage of the ledger hides that.
-func ForReaders(cl *snapshot.Cluster, g, db *snapshot.Group) string {
-	data := cl.Record.Groups[g.Config.Reads].Data
-	lags, next := false, ""
-	if db != nil {
-		data = cl.Record.Groups[db.LedgerName].Data
-		lags = Proof(cl, db).LagsForReaders(g.Config.MaxLag, cl.Record.Groups[g.LedgerName].Holder.Node == data.Primary)
-		next = Proof(cl, db).NextForReaders(g.Config.MaxLag)
-	}
-	inService := func(node string) bool {
-		return OutOfService(cl.Record, node) == "" && !cl.Record.Nodes[node].Drain.State.Disrupts()
-	}
-	reader := data.Primary
-	if data.Standby != "" && !cl.Silent(data.Standby) && inService(data.Standby) && !lags {
-		reader = data.Standby
-	}
-	holder := cl.Record.Groups[g.LedgerName].Holder.Node
-	if next != "" && holder != data.Primary { // during a replacement they move only once
-		reader = next
-	}
-	inPair := holder != "" && (holder == data.Primary || holder == data.Standby)
-	if inPair && inService(holder) && (cl.Outdated(data.Primary) || cl.Outdated(data.Standby)) {
-		reader = holder
-	}
-	switch {
-	case reader == cl.Self:
-		return ""
-	case reader == "":
-		return fmt.Sprintf("no primary has been chosen for %s yet", g.Config.Reads)
-	case lags && g.Config.MaxLag > 0 && data.Standby == cl.Self:
-		return fmt.Sprintf("the read-only VIP of %s belongs on the primary %s while the standby is not ready, or more than %v behind (max_lag)", g.Config.Reads, reader, g.Config.MaxLag)
-	case reader == data.Primary:
-		return fmt.Sprintf("the read-only VIP of %s belongs on the primary %s while no standby is ready", g.Config.Reads, reader)
-	}
-	return fmt.Sprintf("the read-only VIP of %s belongs on the synchronous standby %s", g.Config.Reads, reader)
-}
-
-// FailsReaders reports whether a replica is no good for readers, by its own word. A node that is cut
-// off from the ledger has no other.
-func FailsReaders(s snapshot.Server, maxLag time.Duration) bool {
-	r := s.Report
-	return !r.Serves && (!r.Up || !r.Connected || maxLag > 0 && (!r.Applying || r.Lag > maxLag))
-}
-
 // Obstacle is [verdict.Node.IneligibleFor] for a node's entry in the ledger, or "".
 func Obstacle(cl *snapshot.Cluster, g *snapshot.Group, node string) string {
 	if cl.Record.Sealed() {

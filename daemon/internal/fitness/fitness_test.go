@@ -61,13 +61,13 @@ func TestReadersGoToTheStandby(t *testing.T) {
 		want         map[string]string
 	}{
 		"nobody said": {want: map[string]string{"db1": "no primary has been chosen for orders yet", "db2": "no primary has been chosen for orders yet"}},
-		"paired":      {data: arbiter.Data{Primary: "db1", Standby: "db2"}, want: map[string]string{"db1": "the read-only VIP of orders belongs on the synchronous standby db2", "db2": ""}},
-		"alone":       {data: arbiter.Data{Primary: "db1"}, want: map[string]string{"db1": "", "db2": "the read-only VIP of orders belongs on the primary db1 while no standby is ready"}},
+		"paired":      {data: arbiter.Data{Primary: "db1", Standby: "db2"}, want: map[string]string{"db1": "the read-only VIP of orders belongs on a replica", "db2": ""}},
+		"alone":       {data: arbiter.Data{Primary: "db1"}, want: map[string]string{"db1": "", "db2": "db2 has not reported its database state yet"}},
 		"its partner is out of service": {data: arbiter.Data{Primary: "db1", Standby: "db2"},
 			outOfService: "ann: new disks",
-			want:         map[string]string{"db1": "", "db2": "the read-only VIP of orders belongs on the primary db1 while no standby is ready"}},
+			want:         map[string]string{"db1": ""}},
 		"its partner is silent": {data: arbiter.Data{Primary: "db1", Standby: "db2"}, silent: true,
-			want: map[string]string{"db1": "", "db2": "the read-only VIP of orders belongs on the primary db1 while no standby is ready"}},
+			want: map[string]string{"db1": ""}},
 	} {
 		for node, want := range row.want {
 			record := arbiter.Record{Index: 1, Groups: map[string]arbiter.Group{"orders": {Data: row.data}}, Nodes: map[string]arbiter.Node{"db2": {Boot: arbiter.Boot{Node: "db2"}, OutOfService: row.outOfService}}}
@@ -78,7 +78,8 @@ func TestReadersGoToTheStandby(t *testing.T) {
 				seen = now - time.Minute
 			}
 			cl.Pulses.Observe(seen, record)
-			if got := ForReaders(cl, &snapshot.Group{Name: "readers", Config: &snapshot.GroupConfig{Reads: "orders"}}, nil); got != want {
+			config := &snapshot.GroupConfig{Reads: "orders", Members: []string{"db1", "db2"}}
+			if got := ForReaders(cl, &snapshot.Group{Name: "readers", Config: config}, nil); got != want {
 				t.Errorf("%s, on %s: %q, want %q", name, node, got, want)
 			}
 		}

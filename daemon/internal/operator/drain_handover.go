@@ -73,6 +73,11 @@ func switchesOver(g api.Group) bool {
 	return g.Protection != string(arbiter.ProtectVRRP) && g.Reads == ""
 }
 
+// drainRequest asks for the switchover that moves a group away from a drained node.
+func drainRequest(s api.Status, g api.Group) api.SwitchoverRequest {
+	return api.SwitchoverRequest{Group: g.Name, To: drain.Target(s, g), NoPin: true}
+}
+
 // whyNotSpared adds the checks of the switchovers to [drain.Obstacle]. Nobody may be there to read a
 // warning, so that is an obstacle too.
 func whyNotSpared(snap *snapshot.Snapshot, s api.Status, repeats bool) string {
@@ -85,7 +90,7 @@ func whyNotSpared(snap *snapshot.Snapshot, s api.Status, repeats bool) string {
 		if g == nil || !switchesOver(held) {
 			continue
 		}
-		p, err := planWith(forecaster, snap, g, api.SwitchoverRequest{Group: g.Name, NoPin: true})
+		p, err := planWith(forecaster, snap, g, drainRequest(s, held))
 		switch err = cmp.Or(err, refuseForServices(snap, g, p), p.refuseUnattended(g.Name)); {
 		case err != nil:
 			return err.Error()
@@ -175,7 +180,7 @@ func (q *Drains) switchAllOver(ctx context.Context, h *handover, s api.Status) e
 		if !switchesOver(g) {
 			continue
 		}
-		req := api.SwitchoverRequest{Group: g.Name, NoPin: true}
+		req := drainRequest(s, g)
 		moved, err := q.switchover(ctx, req, terms{mayLoseSlots: h.mayLoseSlots, unattended: true})
 		if err != nil && ctx.Err() == nil && q.Client.Newest().Groups[g.Name].Epoch > g.Epoch {
 			return unserved{g.Name, err.Error()}

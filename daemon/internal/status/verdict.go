@@ -302,8 +302,8 @@ func noSpare(cl *snapshot.Cluster, g *snapshot.Group, node string) verdict.Cause
 	return verdict.Cause{Problem: p.WithServerStates(g.Name)}
 }
 
-// addReadData is addData for the readers' addresses of a database. The writer gets them when its
-// partner is gone.
+// addReadData is addData for the readers' addresses of a database. The primary gets them when no
+// replica is left.
 func (j *judge) addReadData(m *verdict.Member, g, of *snapshot.Group, held bool) {
 	m.FitOnceAlone = held && m.Name == j.cl.Record.Groups[of.LedgerName].Data.Primary
 	if m.FitOnceAlone || j.cluster.Nodes[m.Name].Ineligible[g.Name] == "" {
