@@ -13,4 +13,7 @@ type ErrantAnswer struct {
 	// Messages are the private messages of the server and its programs. Each follows the text that
 	// the status shows in its place.
 	Messages []string `json:"messages,omitempty"`
+	// Removed has the time and the positions of the transactions that solevip has removed from this
+	// server, oldest first.
+	Removed []string `json:"removed,omitempty"`
 }

@@ -35,6 +35,8 @@ type Change struct {
 	Failures int        `json:"failures,omitempty"`
 	Failure  string     `json:"failure,omitempty"`
 	Kind     ChangeKind `json:"kind,omitempty"`
+	// Fork is set for a database's failover: the GTIDs, or the LSN, up to which To had the log of From.
+	Fork string `json:"fork,omitempty"`
 
 	DemoteMS  int64 `json:"demote_ms"`  // from the request of a switchover to the release
 	WaitMS    int64 `json:"wait_ms"`    // from the release, the last beat of From or its database's failure, until To had the lease
@@ -54,6 +56,15 @@ func (c Change) Down() string {
 		return "at least " + Took(c.DownMS)
 	}
 	return Took(c.DownMS)
+}
+
+// Removed names the transactions that a database's failover has removed, or is "". A reader of the
+// log may have seen them.
+func (c Change) Removed() string {
+	if c.Fork == "" {
+		return ""
+	}
+	return fmt.Sprintf("any transaction in the log of %s after %s is not on %s", c.From, c.Fork, c.To)
 }
 
 // Cause is why the groups moved, and what failed on the way.

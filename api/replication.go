@@ -32,6 +32,7 @@ const (
 	DatabaseReadOnly      DatabaseState = "read-only" // a primary that is not promoted
 	DatabaseWritable      DatabaseState = "writable"  // although it is not the primary
 	DatabaseStreaming     DatabaseState = "streaming"
+	DatabaseDelayed       DatabaseState = "delayed" // it connects when its delay has passed
 	DatabaseNotReplaying  DatabaseState = "not-replaying"
 	DatabaseDisconnected  DatabaseState = "disconnected" // from the primary
 	DatabaseDiverged      DatabaseState = "diverged"     // it has errant transactions
@@ -46,6 +47,9 @@ const (
 	DatabasePoweredOff    DatabaseState = "powered-off"
 	DatabaseUnknown       DatabaseState = "unknown" // there is no fresh report
 )
+
+// IsHealthyReplica reports whether a replica in this state follows the primary.
+func (s DatabaseState) IsHealthyReplica() bool { return s == DatabaseStreaming || s == DatabaseDelayed }
 
 // Replication is a member's position and lag. Unknown and stale values are left out.
 type Replication struct {

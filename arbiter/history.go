@@ -18,6 +18,7 @@ const (
 	maxHistory   = 8 << 10 // bytes of a history
 	shortHistory = 2 << 10 // the same, see [Publish.Short]
 	maxNames     = 200     // bytes of group names in one change
+	maxFork      = 1 << 10 // bytes of a position; a longer one is left out
 )
 
 // Change says that groups came up on a node under a new epoch. Groups that moved together for the
@@ -38,6 +39,8 @@ type Change struct {
 	// is the last one's reason.
 	Failures int64  `json:"Failures"`
 	Failure  string `json:"Failure"`
+	// Fork is set for a database's failover: the position in From's log up to which To had it.
+	Fork string `json:"Fork,omitempty"`
 
 	// The stages in milliseconds: from the request of a planned move to the release; from there, or
 	// from the last beat, to the take; from there to the evidence; from there until it was up.
@@ -57,6 +60,9 @@ func (c Change) DownMS() int64 { return c.WaitMS + c.FenceMS + c.PromoteMS }
 func (c *Change) Merge(o Change) bool {
 	if c.From != o.From || c.To != o.To || c.Kind != o.Kind || c.Why != o.Why || c.Evidence != o.Evidence || c.Failure != o.Failure {
 		return false
+	}
+	if c.Fork != "" || o.Fork != "" {
+		return false // a position belongs to one group
 	}
 	if slices.ContainsFunc(o.Groups, func(name string) bool { return slices.Contains(c.Groups, name) }) {
 		return false // a second move of the same group
@@ -80,6 +86,9 @@ func HistoryOf(changes ...Change) History {
 		for _, field := range []string{strings.Join(c.Groups, " "), c.From, c.To, c.Why, string(c.Evidence), c.Failure, c.Kind} {
 			text.WriteString("\t" + Brief(field))
 		}
+		if c.Fork != "" && len(c.Fork) <= maxFork {
+			text.WriteString("\t" + strings.Join(strings.Fields(c.Fork), ""))
+		}
 		text.WriteByte('\n')
 	}
 	return History(text.String()).bounded(maxHistory)
@@ -97,6 +106,9 @@ func (h History) Changes() []Change {
 		c := Change{Groups: strings.Fields(f[1]), From: f[2], To: f[3], Why: f[4], Evidence: Evidence(f[5]), Failure: f[6]}
 		if len(f) > 7 {
 			c.Kind = f[7]
+		}
+		if len(f) > 8 {
+			c.Fork = f[8]
 		}
 		if _, err := fmt.Sscan(f[0], &c.At, &c.Count, &c.Epoch, &c.Failures, &c.DemoteMS, &c.WaitMS, &c.FenceMS, &c.PromoteMS, &c.Partial); err == nil {
 			out = append(out, c)

@@ -89,3 +89,15 @@ func FuzzHistory(f *testing.F) {
 		}
 	})
 }
+
+func TestAFailoverKeepsItsPosition(t *testing.T) {
+	gtids := strings.Repeat("3e11fa47-71ca-11e1-9e33-c80aa9429562:1-5,", 9) + "0-1-2"
+	c := Change{Groups: []string{"orders"}, Count: 1, From: "db1", To: "db2", Kind: "failover", Fork: gtids}
+	if got := HistoryOf(c).Changes(); len(got) != 1 || got[0].Fork != gtids {
+		t.Errorf("the history has %+v", got)
+	}
+	other := c
+	if other.Groups, other.Fork = []string{"web"}, ""; other.Merge(c) {
+		t.Error("a merge has lost the position")
+	}
+}

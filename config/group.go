@@ -50,11 +50,10 @@ type Group struct {
 	Database   *Database     `mapstructure:"database" short:"kind" hint:"write database: mariadb, database: mysql, or database: postgresql"`
 	// NodePort is a TCP port that leads to the database server, and is open only on the holder.
 	NodePort uint16 `mapstructure:"node_port" range:"1024-65535" json:",omitempty" hint:"write node_port: 5000"`
-	// Reads names a group with a database. This group's addresses then serve readers, on that
-	// database's partner.
+	// Reads names a group with a database. This group's addresses then serve readers, on a
+	// healthy replica.
 	Reads string `mapstructure:"reads"`
-	// MaxLag is how far that partner may lag before the writer serves the readers. Zero is no
-	// limit.
+	// MaxLag is how far a replica may lag, and still serve the readers. Zero is no limit.
 	MaxLag time.Duration `mapstructure:"max_lag" default:"0s" range:"0s-24h" json:",omitempty"`
 	// Services start from the top and stop from the bottom.
 	Services []Service `mapstructure:"services" each:"marker" json:",omitempty" hint:"write services: [{unit: nginx}]: a list, with one unit, mount or agent in each item"`

@@ -253,6 +253,11 @@ type Seeder interface {
 	// MarkGap records in the data that the named gap lasts until now. It may run beside any step, and
 	// waits for no replica.
 	MarkGap(ctx context.Context, name string) error
+	// ReadRemovals lists the positions of the transactions that Trim, Follow and rebuilds have removed,
+	// with the time. The list outlasts the data. It is no step.
+	ReadRemovals() ([]string, error)
+	// AddRemoval adds a rebuild's entry to that list. It is no step.
+	AddRemoval(positions string)
 	// ReadNote returns what WriteNote has kept with the present data, or nil. It is no step.
 	ReadNote(ctx context.Context) ([]byte, error)
 	// WriteNote keeps the keeper's findings in the data directory durably, or removes them if the text

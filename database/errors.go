@@ -37,6 +37,8 @@ func outcome(err error) control.Outcome {
 		out.Cause = control.Errant
 	case logMissing:
 		out.Cause = control.LogMissing
+	case errors.Is(err, ErrAwaitsDelay):
+		out.Cause = control.AwaitsDelay
 	case errors.Is(err, ErrNotInForce): // the wait is set, even if the step was then cancelled
 		out.Cause = control.NotInForce
 	case errors.Is(err, context.Canceled):
@@ -71,3 +73,7 @@ var ErrNotSetUp = errors.New("the replication account doesn't exist on this serv
 // ErrNotInForce says that [Replication.EnableSync] has set the wait, and that the server hasn't applied it yet.
 // The wait stays set, so that a later EnableSync finds it in force.
 var ErrNotInForce = errors.New("synchronous replication takes effect when the running checkpoint has finished")
+
+// ErrAwaitsDelay says that [Replication.Follow] has set the source, and that the primary keeps its log.
+// The server connects by itself when its delay has passed.
+var ErrAwaitsDelay = errors.New("the standby will reconnect after replaying its remaining WAL")

@@ -29,6 +29,9 @@ func (k *Keeper) Quotes() (out []Quote) {
 	return out
 }
 
+// Removals lists the transactions that solevip has removed from this server.
+func (k *Keeper) Removals() ([]string, error) { return k.o.Server.ReadRemovals() }
+
 // keepQuote remembers an error's private text, and has the error say how root reads it.
 func (k *Keeper) keepQuote(err error) error {
 	message := private.Of(err)

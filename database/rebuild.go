@@ -113,6 +113,7 @@ func (k *Keeper) replaceData(
 	if err := cmp.Or(k.view().WhyNotReplica(), k.view().WhyNoCopy()); err != nil {
 		return err
 	}
+	errant := errantIn(k.view().Errant())
 	err := k.withPrograms(ctx, func(ctx context.Context) error {
 		ctx, end := gauge.Guarded(ctx)
 		defer end()
@@ -126,6 +127,9 @@ func (k *Keeper) replaceData(
 		defer k.record(control.Ended{Phase: control.Withdrawal})
 		if err := replace(runner.BeforeStop(ctx, func() error { return k.withdraw(ctx) })); err != nil {
 			return err
+		}
+		if errant != nil {
+			k.o.Server.AddRemoval("errant transactions, by a rebuild (positions: " + errant.Positions + ")")
 		}
 		k.copyKeys(ctx)
 		return nil

@@ -182,3 +182,5 @@ func (*server) Upkeep(context.Context, dbstate.Task) error   { return errors.Err
 func (*server) OpenStandbyWatch(context.Context, dbstate.Peer) (StandbyWatch, error) {
 	return standbyWatch{}, nil
 }
+
+func (*server) AddRemoval(string) {}

@@ -76,7 +76,7 @@ func ofServer(g api.Group, node string) Fault {
 	}
 	switch n := server(d, node); {
 	case node == d.Primary && n.State == api.DatabaseRunning:
-	case n.State != api.DatabaseStreaming:
+	case !n.State.IsHealthyReplica():
 		state := cmp.Or(n.State, api.DatabaseUnknown)
 		return Fault{fmt.Sprintf("the state of the database server on %s is %s", node, state), isOnItsWay(state)}
 	case !n.Async && n.LagMS != nil && *n.LagMS > mostLag.Milliseconds():

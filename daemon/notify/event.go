@@ -77,6 +77,8 @@ type Event struct {
 	On       bool   `json:"on,omitempty"`      // of a maintenance
 	Operator string `json:"operator,omitempty"`
 	Reason   string `json:"reason,omitempty"`
+	// Fork is the position in a database's log after which a failover has removed all transactions.
+	Fork string `json:"fork,omitempty"`
 	// DownMS is the length of the outage before a failover or a restart. With Partial it is a lower bound.
 	DownMS  int64 `json:"down_ms,omitempty"`
 	Partial bool  `json:"partial,omitempty"`

@@ -183,6 +183,9 @@ func (t *Teller) Changed(at time.Time, group string, c api.Change) []Event {
 	if c.Kind == api.ChangeFailover {
 		e.Kind = Failover
 		e.Text = fmt.Sprintf("%s failed over from %s to %s, down for %s: %s", group, c.From, c.To, c.Down(), c.Cause())
+		if e.Fork = c.Fork; c.Fork != "" {
+			e.Text += "; " + c.Removed()
+		}
 	} else if c.Kind != api.ChangeRestart {
 		return nil
 	}

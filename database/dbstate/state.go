@@ -39,6 +39,9 @@ type State struct {
 	Renamed bool
 	// Lag is how far it is behind its source, or negative where that isn't known.
 	Lag time.Duration
+	// Delay is how long a replica is set to wait before it replays a commit. The driver also reports
+	// it as a problem with the code Behind, which the keeper drops on an asynchronous member.
+	Delay time.Duration
 	// Waits says that commits wait for a replica exactly as solevip set it, Waiting how many do now.
 	Waits   bool
 	Waiting int

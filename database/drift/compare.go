@@ -122,6 +122,7 @@ func Problems(group string, here Server, peers []Server) []dbstate.Problem {
 				Text: printable.Line(fmt.Sprintf("%s runs version %s, and %s version %s", here.Node, ours, peer.Node, theirs)),
 			})
 		}
+		out = append(out, compareCollations(here, peer)...)
 		out = slices.Concat(out, note(problem.SettingsDiffer, "settings differ between "+here.Node+" and "+peer.Node, names, remedy), pending(peer))
 	}
 	return out

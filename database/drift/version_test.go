@@ -43,3 +43,18 @@ func TestNobodyIsAdvisedToCopySettingsDuringAnUpgrade(t *testing.T) {
 		t.Errorf("with an unknown version: %+v", found)
 	}
 }
+
+func TestCollationVersionsAreCompared(t *testing.T) {
+	with := func(node, name, version string) Server {
+		return Server{node, []database.Setting{Version("17"), CollationVersion(name, version)}}
+	}
+	here := with("db1", "shop", "2.36")
+	alike := []Server{with("db2", "shop", "2.36"), with("db3", "crm", "2.41")}
+	if found := Problems("orders", here, alike); len(found) > 0 {
+		t.Errorf("no database differs, but: %v", found)
+	}
+	found := Problems("orders", here, []Server{with("db2", "shop", "2.41")})
+	if len(found) != 1 || !found[0].Warns || !strings.Contains(found[0].Text, "shop is 2.36 on db1, and 2.41 on db2") {
+		t.Errorf("the problems are %v", found)
+	}
+}

@@ -111,7 +111,9 @@ func (re *replication) followAsIs(ctx context.Context, c *session, primary dbsta
 	// The primary may have got a certificate since this replica was set up.
 	tooStrict := errno == mysqlbase.ErrnoTLS && f.replica["master_ssl_verify_server_cert"] == "Yes" &&
 		!re.host.Verifies(primary)
-	if f.follows(primary) && !tooStrict && !otherTLS && !re.host.MustLogInAnew(ctx, c.Session, errno) {
+	delay := re.host.Delay.Wanted(f.replica, re.data.copyID())
+	isSetUp := f.follows(primary) && !re.host.Delay.IsLost(f.replica, re.data.copyID())
+	if isSetUp && !tooStrict && !otherTLS && !re.host.MustLogInAnew(ctx, c.Session, errno) {
 		if err := re.resume(ctx, c, f, primary, standby); !errors.Is(err, errOwnPending) {
 			return err
 		}
@@ -164,7 +166,7 @@ func (re *replication) followAsIs(ctx context.Context, c *session, primary dbsta
 	tls := sourceTLS{offered: source["tls"] == "YES"}
 	tls.provable = tls.offered && source["cert"] == "" && f.replica["master_ssl_ca_file"] == "" &&
 		!(tooStrict && f.replica.source() == primary.Address)
-	fetch := func() error { return c.startReplica(ctx, primary, there.Login, false, tls) }
+	fetch := func() error { return c.startReplica(ctx, primary, there.Login, false, tls, 0) }
 	if err := re.refetch(ctx, c, there, primary, fetch); err != nil {
 		return err
 	}
@@ -172,7 +174,7 @@ func (re *replication) followAsIs(ctx context.Context, c *session, primary dbsta
 	if err := c.Exec(ctx, flushEngine); err != nil {
 		return err
 	}
-	if err := c.startReplica(ctx, primary, there.Login, standby, tls); err != nil {
+	if err := c.startReplica(ctx, primary, there.Login, standby, tls, delay); err != nil {
 		return err
 	}
 	failpoint.Reach("mariadb.follow.replicating")
@@ -373,7 +375,9 @@ type sourceTLS struct{ offered, provable bool }
 
 // startReplica configures and starts a stopped replica. Its receiver announces whether it
 // acknowledges when it connects, so that is set first.
-func (c *session) startReplica(ctx context.Context, primary dbstate.Peer, l mysqlbase.Login, standby bool, tls sourceTLS) error {
+func (c *session) startReplica(
+	ctx context.Context, primary dbstate.Peer, l mysqlbase.Login, standby bool, tls sourceTLS, delay int,
+) error {
 	before, err := c.replica(ctx)
 	if err != nil {
 		return err
@@ -381,6 +385,7 @@ func (c *session) startReplica(ctx context.Context, primary dbstate.Peer, l mysq
 	change := fmt.Sprintf(`CHANGE MASTER TO MASTER_HOST = %s, MASTER_PORT = %d, MASTER_USE_GTID = slave_pos,
 		MASTER_CONNECT_RETRY = 1, MASTER_HEARTBEAT_PERIOD = 0.25, MASTER_SSL = %s`,
 		mysqlbase.Quote(primary.Address.Addr().String()), primary.Address.Port(), strconv.Itoa(map[bool]int{true: 1}[tls.offered]))
+	change += fmt.Sprintf(", MASTER_DELAY = %d", delay)
 	if err := c.db.host.ChangeSource(ctx, c.Session, primary, change, "MASTER", l, tls.provable, ""); err != nil {
 		return err
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/lag"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/internal/mysqldelay"
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/internal/problem"
@@ -106,6 +107,7 @@ func (pr *probe) check(ctx context.Context) dbstate.State {
 		state.Problems = append(state.Problems, dbstate.Problem{Code: problem.Unconfirmed, Text: state.Unsure})
 	} else {
 		state.Log = pr.logPosition(f)
+		pr.host.RecordDelay(state)
 		pr.watchApplier(ctx, &state, f, log)
 		state.Unsure = cmp.Or(state.Unsure, mysqlbase.BlockedApplier(f.threads))
 		state.Replay = mysqlbase.Replay(f.replica, f.threads, f.replica.paused())
@@ -189,7 +191,7 @@ func (pr *probe) state(f facts) dbstate.State {
 	}
 	pr.replicas.describe(&out, f)
 	if f.replica != nil && pr.data.runningRefetch(f) == nil { // only another Follow finishes a refetch
-		out.Source = f.replica.source()
+		out.Source, out.Delay = f.replica.source(), mysqldelay.Parse(f.replica)
 		out.Connected = f.replica["slave_io_running"] == "Yes"
 		out.Applying = f.replica["slave_sql_running"] == "Yes"
 		out.Acknowledges = f.set["rpl_semi_sync_slave_enabled"] == "ON"

@@ -169,9 +169,10 @@ func (pr *probe) replicaProblems(f facts) []dbstate.Problem {
 		Code: problem.ReplicationByHand,
 		Text: "the replica doesn't use GTIDs, so its position can't be compared with the primary's", Remedy: "rebuild the replica: on that server, run solevip db rebuild", Breaks: true})
 	add(r["sql_delay"] != "0", dbstate.Problem{
-		Code:   problem.Behind,
-		Text:   "the replica is delayed by " + r["sql_delay"] + " s (MASTER_DELAY), and a failover would take at least that long",
-		Remedy: "on the delayed replica: STOP SLAVE; CHANGE MASTER TO MASTER_DELAY = 0; START SLAVE", Breaks: true})
+		Code: problem.Behind,
+		Text: "the replica is delayed by " + r["sql_delay"] + " s (MASTER_DELAY), and a failover would take at least that long",
+		Remedy: "list that member in database.async, or run on the delayed replica: " +
+			"STOP SLAVE; CHANGE MASTER TO MASTER_DELAY = 0; START SLAVE", Breaks: true})
 	add(r.limited() && !r.replays(), dbstate.Problem{
 		Code: problem.NotApplying,
 		Text: "the replica was started with UNTIL, so its SQL thread will stop at that position", Remedy: "STOP SLAVE; START SLAVE", Breaks: true, Fixable: r.receives()})

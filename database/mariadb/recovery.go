@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/solevip/solevip/database/internal/confine"
 	"github.com/solevip/solevip/database/internal/logfile"
@@ -59,6 +60,7 @@ func (ps *process) saveUncommitted(index string, fork position) error {
 		if err != nil {
 			return err
 		}
+		ps.recordRemoval(cut)
 		if saved != "" {
 			ps.o.Log.Info("saved a copy of the last transactions in the binary log, in case they never reached the standby", "saved", saved)
 		}
@@ -67,6 +69,17 @@ func (ps *process) saveUncommitted(index string, fork position) error {
 		}
 	}
 	return nil
+}
+
+// recordRemoval lists a tail for db extra, if the standby is known to lack it.
+func (ps *process) recordRemoval(cut cuttable) {
+	var spans []string
+	for _, s := range cut.tails[0].Spans() {
+		spans = append(spans, fmt.Sprintf("%v to %v", gtidOf(s.First), gtid{s.First.Domain, s.First.Server, s.Last}))
+	}
+	if len(spans) > 0 && len(cut.fork) > 0 {
+		local.AddRemoval(ps.o.Log, ps.o.Data, "GTIDs "+strings.Join(spans, ", "))
+	}
 }
 
 // cuttable finds the end of one log that crash recovery may cut, and that no other server is known

@@ -11,6 +11,7 @@ import (
 	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/failpoint"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/internal/mysqldelay"
 )
 
 const needsRebuild = "the primary's binary logs don't have the transactions that this replica needs; rebuild the replica: solevip db rebuild"
@@ -48,8 +49,12 @@ func (r *replication) Follow(ctx context.Context, primary dbstate.Peer, standby 
 			return err
 		}
 		var unapplied error
-		if f.follows(primary) { // so the relay log stays
+		isSetUp := f.follows(primary) && !r.host.Delay.IsLost(f.replica, f.copy)
+		if isSetUp { // so the relay log stays
 			unapplied = c.applyDoubtful(ctx, f, theirs, promotions)
+		}
+		if errors.Is(unapplied, errDelayed) {
+			isSetUp, unapplied = false, nil
 		}
 		if err := cmp.Or(r.checkCanFollow(ctx, c, there, f, promotions), unapplied); err != nil {
 			return c.stopIfErrant(ctx, f, primary, err)
@@ -62,7 +67,7 @@ func (r *replication) Follow(ctx context.Context, primary dbstate.Peer, standby 
 		}
 		failpoint.Reach("mysql.follow.compared")
 		r.files.noteIndex(f)
-		if !f.follows(primary) || r.host.MustLogInAnew(ctx, c.Session, f.replica["last_io_errno"]) {
+		if !isSetUp || r.host.MustLogInAnew(ctx, c.Session, f.replica["last_io_errno"]) {
 			if err := r.changeSource(ctx, c, there, f, primary, promotions); err != nil {
 				return err
 			}
@@ -130,6 +135,10 @@ func (r *replication) checkCanFollow(ctx context.Context, c, there session, f fa
 	return nil
 }
 
+// errDelayed says that a relay log which predates a promotion must be fetched again, because the delay
+// would hold up its comparison.
+var errDelayed = errors.New("the relay log of a delayed replica can't be compared")
+
 // applyDoubtful waits until the relay log is applied, if it may have errant transactions. The
 // comparison only sees what is applied.
 func (c session) applyDoubtful(ctx context.Context, f facts, theirs string, promotions []string) error {
@@ -150,6 +159,9 @@ func (c session) applyDoubtful(ctx context.Context, f facts, theirs string, prom
 	}
 	if doubtful == "" {
 		return nil
+	}
+	if mysqldelay.Parse(f.replica) > 0 && len(promotions) > 0 {
+		return errDelayed
 	}
 	if err := c.Exec(ctx, "START REPLICA SQL_THREAD FOR CHANNEL ''"); err != nil {
 		return err
@@ -192,6 +204,8 @@ func (r *replication) changeSource(
 	if cipher["value"] != "" {
 		tls = 1
 	}
+	r.host.RecordDelay(f.state()) // the reset forgets it
+	delay := r.host.Delay.Wanted(f.replica, f.copy)
 	if err := c.Exec(ctx, "RESET REPLICA ALL FOR CHANNEL ''"); err != nil {
 		return err
 	}
@@ -199,6 +213,7 @@ func (r *replication) changeSource(
 	change := fmt.Sprintf(`CHANGE REPLICATION SOURCE TO SOURCE_HOST = %s, SOURCE_PORT = %d, SOURCE_SSL = %d,
 		GET_SOURCE_PUBLIC_KEY = 1, SOURCE_AUTO_POSITION = 1, SOURCE_CONNECT_RETRY = 1, SOURCE_RETRY_COUNT = 31536000, SOURCE_HEARTBEAT_PERIOD = 0.25`,
 		mysqlbase.Quote(primary.Address.Addr().String()), primary.Address.Port(), tls)
+	change += fmt.Sprintf(", SOURCE_DELAY = %d", delay)
 	return r.host.ChangeSource(ctx, c.Session, primary, change, "SOURCE", there.Login, false, " FOR CHANNEL ''")
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/lag"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/internal/mysqldelay"
 	"github.com/solevip/solevip/database/internal/relaysync"
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/local"
@@ -110,6 +111,7 @@ func (p *probe) check(ctx context.Context) dbstate.State {
 	case len(whole.foreign) > 0 || was.process == whole.process && was.waits() && was.asyncMark() != whole.asyncMark():
 		p.replicas.noteBypass()
 	}
+	p.host.RecordDelay(state)
 	uncompared, errant := p.errantProblems(whole)
 	state.Unsure = cmp.Or(uncompared, mysqlbase.BlockedApplier(whole.threads))
 	state.Replay = mysqlbase.Replay(whole.replica, whole.threads, !state.Applying && whole.applierPauses())
@@ -227,6 +229,7 @@ func (f facts) state() dbstate.State {
 		return out
 	}
 	out.Source, out.Acknowledges = f.source(), f.on("rpl_semi_sync_replica_enabled")
+	out.Delay = mysqldelay.Parse(f.replica)
 	out.Connected, out.Applying = f.replica["replica_io_running"] == "Yes", f.replica["replica_sql_running"] == "Yes"
 	if seconds, err := strconv.Atoi(f.replica["seconds_behind_source"]); err == nil {
 		out.Lag = time.Duration(seconds) * time.Second

@@ -40,7 +40,7 @@ func (s *seeder) Trim(_ context.Context, fork string) error {
 	if err != nil || t == (tail{}) {
 		return err
 	}
-	saved, err := s.keepTail(log, t, fmt.Sprintf("%s-%d.binlog", name, last+1))
+	saved, removed, err := s.keepTail(log, t, fmt.Sprintf("%s-%d.binlog", name, last+1))
 	if err != nil {
 		return fmt.Errorf("save the unacknowledged transactions: %w", err)
 	}
@@ -55,6 +55,9 @@ func (s *seeder) Trim(_ context.Context, fork string) error {
 	if !s.host.Gone() {
 		return nil
 	}
+	for _, span := range removed.Spans() { // they all have this server's UUID
+		local.AddRemoval(s.o.Log, s.o.Data, fmt.Sprintf("GTIDs %s:%d-%d", name, span.First.Number, span.Last))
+	}
 	if err := errors.Join(log.Truncate(t.from), log.Sync()); err != nil {
 		return err
 	}
@@ -63,15 +66,18 @@ func (s *seeder) Trim(_ context.Context, fork string) error {
 }
 
 // keepTail saves a tail beside the data, unless it has only solevip's own writes.
-func (s *seeder) keepTail(log *os.File, t tail, name string) (path string, err error) {
+func (s *seeder) keepTail(log *os.File, t tail, name string) (path string, all logfile.Tail, err error) {
 	ofUsers := false
 	_, err = logfile.Read(s.o.Data, log.Name(), func(_ logfile.Log, next logfile.Transaction) {
-		ofUsers = ofUsers || next.Offset >= t.from && next.OfUsers
+		if next.Offset >= t.from {
+			all.Add(next)
+			ofUsers = ofUsers || next.OfUsers
+		}
 	})
 	if err != nil || !ofUsers {
-		return "", err
+		return "", all, err
 	}
-	return s.files.keptPath(name), logfile.Save(s.o.Data, log, t.head, t.from, s.files.keptPath(name))
+	return s.files.keptPath(name), all, logfile.Save(s.o.Data, log, t.head, t.from, s.files.keptPath(name))
 }
 
 // promotedNote is a file in the data directory with the server's GTIDs at its last promotion. A

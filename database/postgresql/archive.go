@@ -33,12 +33,17 @@ const (
 	archiveTime = 5 * time.Second
 	// commandTime bounds one run of archive_command or restore_command.
 	commandTime = 20 * time.Second
+	// retryTime replaces commandTime in the background, where only a command that hangs must be ended.
+	retryTime = 10 * time.Minute
 
 	errProgramFailed = "38000"
 
 	// backlogRow is a sequence beside the heartbeat's, whose value is the primary's [backlog.Mark].
 	backlogRow = "solevip.unarchived"
 )
+
+// inBackground marks the context of a retry, which holds nothing up.
+type inBackground struct{}
 
 // runInServer runs archive_command or restore_command for one file, and reports whether it
 // succeeded. The server runs it, so it has the user, the directory and the environment that it
@@ -53,6 +58,9 @@ func (ar *archive) runInServer(ctx context.Context, command, name, path string) 
 	}
 	defer c.Drop()
 	limit := commandTime
+	if ctx.Value(inBackground{}) != nil {
+		limit = retryTime
+	}
 	if deadline, limited := ctx.Deadline(); limited {
 		limit = min(limit, time.Until(deadline))
 	}
@@ -265,6 +273,7 @@ func (ar *archive) retry(ctx context.Context, c *session) error {
 		return err
 	}
 	_, started := ar.retries.Start(context.Background(), "archive", func(ctx context.Context) {
+		ctx = context.WithValue(ctx, inBackground{}, true)
 		late := backlog.Late{Data: ar.pg.o.Data, Archive: archive}
 		helped, err := late.Fix(ctx, a.Failing, inherited, func() error { return logs{pg: ar.pg}.keepUnarchived(ctx, a.Failing) })
 		if a.Failing != "" { // a reload wakes the archiver, which pauses for a minute after failures

@@ -13,10 +13,10 @@ import (
 	"github.com/solevip/solevip/database/failpoint"
 	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
-	"github.com/solevip/solevip/database/postgresql/internal/slots"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/database/postgresql/internal/waldump"
 	"github.com/solevip/solevip/internal/private"
@@ -82,9 +82,6 @@ func (rw *rewinder) reconcile(ctx context.Context, primary dbstate.Peer) error {
 			return err
 		}
 		return rw.reconcile(ctx, primary)
-	case errors.Is(err, errDelayed):
-		_, failed := slots.Claim(ctx, c, there, f) // the primary retains the WAL meanwhile
-		return errors.Join(err, failed)
 	case err != nil:
 		return err
 	}
@@ -178,7 +175,14 @@ func (l logs) saveErrant(ctx context.Context, t *waldump.Tail) error {
 		return fmt.Errorf("the server has %d errant transactions, and isn't rewound until they can be saved beside the data directory: %w", len(t.Commits), err)
 	}
 	log.Warn("rewinding to the primary's timeline; this removes commits that never reached the new primary, and a copy was saved for review", "commits", len(t.Commits), "kept", path)
+	l.recordRemoval(t)
 	return nil
+}
+
+// recordRemoval lists the WAL that is about to be removed, for db extra.
+func (l logs) recordRemoval(t *waldump.Tail) {
+	local.AddRemoval(l.pg.o.Log, l.pg.o.Data, fmt.Sprintf("LSN %s to %s on timeline %d, with %s",
+		t.From, t.To, l.own.History.At(t.To-1), database.DescribeErrant(len(t.Commits), nil)))
 }
 
 // saveForRebuild returns [errPurged] once the errant transactions of a server that is too old for a
@@ -190,6 +194,7 @@ func (l logs) saveForRebuild(ctx context.Context, t *waldump.Tail) error {
 		if _, err := l.salvage().Save(ctx, t); err != nil {
 			return fmt.Errorf("the server needs a rebuild, and its %d errant transactions can't be saved: %w", len(t.Commits), err)
 		}
+		l.recordRemoval(t)
 	}
 	return errPurged
 }

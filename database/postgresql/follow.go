@@ -38,7 +38,7 @@ func (r *replication) Follow(ctx context.Context, primary dbstate.Peer, synchron
 	if err := r.pg.exchange().Forget(); err != nil { // the daemon may have ended while a copy started
 		return err
 	}
-	streams := f.Follows() == primary.Address && f.Receiver["status"] == "streaming"
+	streams := f.Follows() == primary.Address && f.Streams()
 	if streams {
 		if streams, err = r.rewinder.sharesHistory(ctx, primary); err != nil {
 			return err
@@ -48,7 +48,11 @@ func (r *replication) Follow(ctx context.Context, primary dbstate.Peer, synchron
 		if f.Follows() == primary.Address { // the receiver may be refused, which only a new login would fix
 			r.conns.peers.At(primary.Address).Drain()
 		}
-		if err := r.rewinder.reconcile(ctx, primary); err != nil {
+		// A delayed standby can't be compared yet. With its old source it would connect to that again,
+		// and never come to the end of its WAL. The next Follow compares it.
+		if err := r.rewinder.reconcile(ctx, primary); errors.Is(err, errDelayed) {
+			return cmp.Or(r.stream(ctx, primary, synchronous), err)
+		} else if err != nil {
 			return r.stopIfErrant(ctx, err)
 		}
 	}
@@ -132,7 +136,7 @@ func (r *replication) stream(ctx context.Context, primary dbstate.Peer, synchron
 		case f.Server["paused"] == "t":
 			err := c.resume(ctx, f)
 			return err != nil, err
-		case f.Receiver["status"] != "streaming" || pgsql.ParseConninfo(f.Receiver["conninfo"])["application_name"] != who:
+		case !f.Streams() || pgsql.ParseConninfo(f.Receiver["conninfo"])["application_name"] != who:
 			return c.unconnected(ctx, f, time.Since(began))
 		}
 		// The primary checks after this step, and only makes a caught-up standby synchronous.

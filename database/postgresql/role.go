@@ -152,7 +152,7 @@ func (c *session) endReaders(ctx context.Context) error {
 	return err
 }
 
-var errDelayed = errors.New("the standby will reconnect after replaying its remaining WAL, which recovery_min_apply_delay holds back")
+var errDelayed = fmt.Errorf("%w, which recovery_min_apply_delay holds back", database.ErrAwaitsDelay)
 
 func (c *session) suspendDelay(ctx context.Context) error {
 	if err := c.pg.autoconf().Override(autoconf.NoDelay, true); err != nil {

@@ -270,3 +270,9 @@ func (*seeder) MarkGap(context.Context, string) error { return nil }
 
 // Trim does nothing, because Follow removes unacknowledged commits by a rewind.
 func (*seeder) Trim(context.Context, string) error { return nil }
+
+// ReadRemovals lists the transactions that solevip has removed.
+func (s *seeder) ReadRemovals() ([]string, error) { return local.ReadRemovals(s.pg.o.Data) }
+
+// AddRemoval adds to that list.
+func (s *seeder) AddRemoval(positions string) { local.AddRemoval(s.pg.o.Log, s.pg.o.Data, positions) }

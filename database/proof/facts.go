@@ -88,6 +88,11 @@ type Facts struct {
 	Fed          bool   `json:"fed,omitempty"`       // its log has grown within [Standstill]
 	Received     uint64 `json:"received,omitempty"`  // the newest heartbeat in its log
 
+	// Delay is the delay of replay on an asynchronous member. Any other member reports one in Breaks.
+	// AwaitsDelay says that Receiving is false only until the server has replayed what it has.
+	Delay       time.Duration `json:"delay,omitempty"`
+	AwaitsDelay bool          `json:"awaits_delay,omitempty"`
+
 	// Compared is the epoch of the promotion after which the replica was last compared with the primary,
 	// or 0. Uncompared says that Receiving is false only because that comparison is due.
 	Compared   uint64 `json:"compared,omitempty"`

@@ -204,17 +204,21 @@ func (c Case) whyStalled(last, s Side) (p problem.Problem, excused bool) {
 	heldByQuery := s.ReplayBlocked != "" && s.Unsure != ""
 	replayHangs := is.LSN != "" && !replays && s.Received > s.Applied
 	var why Reason
-	excused = replays && primary.Applied > s.Applied+MaxLag // it may connect only after its backlog
+	excused = replays && primary.Applied > s.Applied+MaxLag && s.Delay == 0 // it may connect only after its backlog
 	switch unable := c.whyCannotBeStandby(s).Problem; {
 	case !unable.IsZero() || !s.Reports:
 		return unable, false
 	case !s.Trusted || s.Diverged() || s.Breaks != "":
 		why, excused = findFault(Side{}, s), false
+	case s.AwaitsDelay && s.Source == primary.Node:
+		why, excused = whyDelayedStalls(primary, s)
 	case s.Source != primary.Node || !s.Receiving:
 		why = Pair{Primary: primary, Standby: s}.whyNotSynchronous()
 	case primary.Applied > s.Received && !s.Fed && is.Received == was.Received:
 		why = newReason(problem.NotReceiving, s.Node,
 			"%s is connected to %s, but receives nothing", s.Node, primary.Node)
+	case s.Delay > 0:
+		why, excused = whyDelayedStalls(primary, s)
 	case heldByQuery && !replays, !heldByQuery && !excused && (!s.Applying || replayHangs):
 		what := printable.WithReason("replay is stopped on "+s.Node, cmp.Or(s.ReplayBlocked, s.Unsure))
 		why, excused = Reason{problem.NotApplying, s.Node, what}, heldByQuery

@@ -110,6 +110,25 @@ func oldPrimaryHasTail(b *bed, primary, standby string) {
 	b.diesWithTail(primary, standby)
 	b.whole()
 	b.tailIsKept(primary, standby)
+	b.namesRemoved(primary, standby)
+}
+
+// namesRemoved checks what db extra tells the operator of a change reader, also when the saved files
+// are gone and the node has rebooted.
+func (b *bed) namesRemoved(former, primary string) {
+	b.t.Helper()
+	saved, _ := filepath.Glob(b.file(former, "data-extra-*"))
+	for _, path := range saved {
+		b.must(os.RemoveAll(path))
+	}
+	b.must(b.PowerOff(former))
+	b.whole()
+	const gtids = `GTIDs (\d+-\d+-\d+ to \d+-\d+-\d+|[-0-9a-f]{36}:\d+-\d+)`
+	const wal = `LSN \w+/\w+ to \w+/\w+ on timeline [1-9]`
+	failover := `failover: \S+ any transaction in the log of ` + former + ` after \S+ is not on ` + primary
+	b.prints(primary, []string{"db", "extra", group}, failover)
+	b.prints(former, []string{"db", "extra", group}, failover, "removed from "+former+`: \S+ (`+gtids+"|"+wal+")")
+	b.t.Log(b.ask(former, "db", "extra", group))
 }
 
 // oldPrimaryMeetsArchive has the former primary return when the archive has a file of the new timeline.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/solevip/solevip/api"
@@ -64,6 +65,63 @@ func TestReadersLeaveAStandbyThatLags(t *testing.T) {
 			b.must(b.by.paired(b))
 			if after := b.readersAreOn(standby); after > before+2 {
 				b.t.Errorf("the readers moved %d times for one new copy", after-before)
+			}
+		}})
+}
+
+// readers returns the holder and the epoch of their group, once that is up on a replica.
+func (b *bed) readers() (holder string, epoch uint64) {
+	b.t.Helper()
+	b.await("the readers are on a replica", func() bool {
+		s, err := b.Status(b.t.Context(), "arb")
+		return err == nil && slices.ContainsFunc(s.Groups, func(g api.Group) bool {
+			holder, epoch = g.Holder, g.Epoch
+			return g.Name == "readers" && g.Held && holder != lab.GroupOf(s).Database.Primary
+		})
+	})
+	return holder, epoch
+}
+
+// withLenientReaders has the manual's max_lag, which a busy machine doesn't exceed.
+type withLenientReaders struct{ withReaders }
+
+func (m withLenientReaders) prepare(b *bed) error {
+	err := m.withReaders.prepare(b)
+	b.editFile("max_lag: 6s", "max_lag: 30s")
+	return err
+}
+
+func TestReadersStayOnAnyReplica(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	o := options{third: true, moderate: true}
+	playOn(t, onAll, onAll, withLenientReaders{}, scenario{name: "a patch round, and a failover", o: o,
+		befall: func(b *bed, _, _ string) {
+			primary, standby, spare := b.roles()
+			first, before := b.readers()
+			other := map[string]string{standby: spare, spare: standby}[first]
+			for _, node := range b.servers {
+				if out, _ := b.ask(node, "doctor"); strings.Contains(out, "can't take over now") {
+					b.t.Errorf("doctor on %s:\n%s", node, out)
+				}
+			}
+			for _, node := range []string{first, other, primary} { // the order that costs the most moves
+				b.drain(node)
+			}
+			if holder, after := b.readers(); holder != first || after != before+2 {
+				b.t.Fatalf("the readers have moved %d times, from %s to %s", after-before, first, holder)
+			}
+
+			primary, standby, _ = b.roles()
+			b.must(b.PowerOff(primary))
+			b.takenBy(standby)
+			b.roles()
+			want := before + 2
+			if standby == first {
+				want++
+			}
+			if holder, after := b.readers(); after != want {
+				b.t.Errorf("after a failover, the readers are on %s in epoch %d, not %d", holder, after, want)
 			}
 		}})
 }

@@ -171,6 +171,7 @@ func (s *Server) state() dbstate.State {
 	s.showAilments(&out)
 	s.showBlunders(&out)
 	s.showAcks(&out)
+	s.showDelay(&out)
 	out.Slots = s.slots
 	return out
 }

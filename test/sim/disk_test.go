@@ -205,3 +205,7 @@ func (d *statements) Renew(ctx context.Context, from io.Reader, _ database.Erran
 	})
 	return d.Replace(ctx, from)
 }
+
+// The simulation keeps no list of removed transactions, because no decision reads it.
+func (*statements) ReadRemovals() ([]string, error) { return nil, nil }
+func (*statements) AddRemoval(string)               {}

@@ -19,7 +19,8 @@ func readersStories() []story {
 		{"all nodes ask for a drain at once", trioWithReaders, ofTrio(patchRound())},
 	}
 	for _, order := range [][]int{{0, 1, 2}, {0, 2, 1}, {1, 0, 2}, {1, 2, 0}, {2, 0, 1}, {2, 1, 0}} {
-		all = append(all, story{fmt.Sprint("a patch round in the order ", order), trioWithReaders, ofTrio(patchRound(order...))})
+		name := fmt.Sprint("a patch round in the order ", order)
+		all = append(all, story{name, trioWithReaders, ofTrio(patchRound(order...))})
 	}
 	return all
 }
@@ -41,7 +42,8 @@ func (t trio) readersMove(want uint64, to *Server, play func()) {
 	play()
 	t.runTo(t.now + time.Minute)
 	if moves := t.ledger.record.Groups["g2"].Epoch - before; moves != want || !to.n.answers("g2") {
-		t.fail("readers", "they have moved %d times, and are on %v; want %d, and %s", moves, t.upOn("g2"), want, to.n.name)
+		t.fail("readers", "they have moved %d times, and are on %v; want %d, and %s",
+			moves, t.upOn("g2"), want, to.n.name)
 	}
 }
 

@@ -48,7 +48,7 @@ var replacementMistakes = []mistake{
 		"database/proof/readers.go", "case !follows && node != holder:",
 		"case !follows && node != holder, planted && node != data.Standby && node != holder:",
 	}}},
-	{name: "a drained primary hands over to the readers' replica", in: trioWithReaders, play: ofTrio(patchRound(0, 1, 2)),
+	{name: "a drain promotes the readers' replica", in: trioWithReaders, play: ofTrio(patchRound(0, 1, 2)),
 		edits: []edit{{"api/drain/readers.go", "d != nil && d.Standby", "!planted && d != nil && d.Standby"}}},
 }
 

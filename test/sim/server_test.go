@@ -66,6 +66,7 @@ type Server struct {
 	slotted
 	statistics
 	compared
+	delaying
 }
 
 // commit is a write that a client waits for.
@@ -298,6 +299,8 @@ func (s *Server) apply(session, runCount int) {
 	case !s.up || s.runCount != runCount || s.session != session || s.queried || s.paused:
 	case w.now < max(s.stuck, s.hangs):
 		w.after(max(s.stuck, s.hangs)-w.now, func() { s.apply(session, runCount) })
+	case s.delay > 0:
+		s.applyDue()
 	default:
 		s.applyAll()
 	}

@@ -61,8 +61,10 @@ func TestReadersGoToTheStandby(t *testing.T) {
 		want         map[string]string
 	}{
 		"nobody said": {want: map[string]string{"db1": "no primary has been chosen for orders yet", "db2": "no primary has been chosen for orders yet"}},
-		"paired":      {data: arbiter.Data{Primary: "db1", Standby: "db2"}, want: map[string]string{"db1": "the read-only VIP of orders belongs on a replica", "db2": ""}},
-		"alone":       {data: arbiter.Data{Primary: "db1"}, want: map[string]string{"db1": "", "db2": "db2 has not reported its database state yet"}},
+		"paired": {data: arbiter.Data{Primary: "db1", Standby: "db2"},
+			want: map[string]string{"db1": "the read-only VIP of orders belongs on a replica", "db2": ""}},
+		"alone": {data: arbiter.Data{Primary: "db1"},
+			want: map[string]string{"db1": "", "db2": "db2 has not reported its database state yet"}},
 		"its partner is out of service": {data: arbiter.Data{Primary: "db1", Standby: "db2"},
 			outOfService: "ann: new disks",
 			want:         map[string]string{"db1": ""}},

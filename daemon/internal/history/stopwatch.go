@@ -208,6 +208,9 @@ func (o *outage) end(is sighting) *arbiter.Change {
 	if o.Kind == string(api.ChangeFailover) && o.From == o.To {
 		o.Kind = string(api.ChangeRestart)
 	}
+	if d := is.group.Data; o.Kind == string(api.ChangeFailover) && d.Primary == o.To && d.Former != "" {
+		o.Fork = d.Position
+	}
 	return &o.Change
 }
 

@@ -313,6 +313,9 @@ func (q *Databases) Errant(ctx context.Context, req api.ErrantRequest) (a api.Er
 	for _, quote := range keeper.Quotes() {
 		a.Messages = append(a.Messages, quote.About+": "+quote.Message.Reveal())
 	}
+	if a.Removed, err = keeper.Removals(); err != nil {
+		a.Messages = append(a.Messages, "the list of removed transactions can't be read: "+err.Error())
+	}
 	return a, nil
 }
 

@@ -40,7 +40,7 @@ func Change(c arbiter.Change) api.Change {
 		At: wallTime(c.At), Groups: c.Groups, Count: int(c.Count), Epoch: c.Epoch, From: c.From, To: c.To, Why: c.Why,
 		Kind: api.ChangeKind(c.Kind), Evidence: string(c.Evidence), Failures: int(c.Failures), Failure: c.Failure,
 		DemoteMS: c.DemoteMS, WaitMS: c.WaitMS, FenceMS: c.FenceMS, PromoteMS: c.PromoteMS, DownMS: c.DownMS(),
-		Partial: c.Partial,
+		Partial: c.Partial, Fork: c.Fork,
 	}
 }
 

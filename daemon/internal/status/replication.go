@@ -74,6 +74,8 @@ func serverState(n api.DatabaseNode, s proof.Side, current bool, primary string)
 		return api.DatabaseWritable
 	case s.Diverged():
 		return api.DatabaseDiverged
+	case s.AwaitsDelay && s.Source == primary && s.Applying:
+		return api.DatabaseDelayed
 	case s.Uncompared && s.Source == primary:
 		return api.DatabaseUnknown
 	case !s.Receiving || s.Source != primary:

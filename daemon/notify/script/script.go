@@ -87,6 +87,7 @@ func environ(e notify.Event, missed int) []string {
 		"SOLEVIP_HOLDER=" + e.Holder,
 		"SOLEVIP_PREVIOUS=" + e.Previous,
 		"SOLEVIP_EVIDENCE=" + e.Evidence,
+		"SOLEVIP_FORK=" + e.Fork,
 		"SOLEVIP_TARGET=" + e.Target,
 		"SOLEVIP_OUTCOME=" + e.Outcome,
 		"SOLEVIP_OPERATOR=" + e.Operator,

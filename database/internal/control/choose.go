@@ -212,8 +212,10 @@ func (s *stepHistory) recordResult(now time.Duration, step Step, failed bool) {
 }
 
 func (e StepEnded) apply(m *Machine, now time.Duration) {
+	awaitsDelay := false
 	if e.Step == Follow {
 		Compared{m.replica.comparison.runningEpoch, e.Outcome}.apply(m, now)
+		awaitsDelay = m.recordDelayedFollow(e.Outcome)
 	}
 	m.refusal.recordRestart(now, e)
 	m.recordStepForRebuild(now, e)
@@ -227,7 +229,7 @@ func (e StepEnded) apply(m *Machine, now time.Duration) {
 	}
 	// A wait that is set may take effect at any moment, so no back-off may delay its removal.
 	m.steps.recordResult(now, e.Step, e.Err != nil && !settingIsLate)
-	switch failed := e.Err != nil && e.Cause != Cancelled; {
+	switch failed := e.Err != nil && e.Cause != Cancelled && !awaitsDelay; {
 	case e.Step.isMinor(): // its problem stays in the status
 		if failed {
 			m.emit(LogFailure{})

@@ -159,4 +159,5 @@ const (
 	Errant
 	UnacknowledgedTail // errant transactions that no client saw committed
 	LogMissing         // see [dbstate.LogMissing]
+	AwaitsDelay
 )

@@ -53,7 +53,7 @@ func (m *Machine) collectFacts(now time.Duration) proof.Facts {
 		f.Clients = m.clients.Report()
 	}
 	if m.MayDiffer {
-		f.Doubts, f.Verification = m.verification.Doubts(), m.verification.Report(m.Verifies)
+		f.Doubts, f.Verification = m.verification.Doubts(), m.verification.Report(m.Verifies && !m.isDelayed())
 	}
 	f.DeadEnd, f.ClaimsRebuild = string(m.whyNeedsRebuild()), m.rebuild.claimed
 	f.Logins, f.Leaving = m.loginFacts(), m.In(Withdrawal)
@@ -148,9 +148,7 @@ func (m *Machine) addReplicaFacts(now time.Duration, f proof.Facts) proof.Facts 
 		}
 	}
 	f.Lagging = m.isLagging()
-	f.Async = slices.ContainsFunc(m.ledger.Members, func(member dbstate.Member) bool {
-		return member.Async && member.Node == m.ledger.Self
-	})
+	f.Async, f.Delay, f.AwaitsDelay = m.ledger.isAsync(), m.ledger.acceptedDelay(s), m.awaitsDelay()
 	f.Volunteers = len(m.ledger.Members) > 2 && (r.followEnablesAcks || m.ShouldAcknowledge())
 	isSource := func(member dbstate.Member) bool { return member.Address == s.Source }
 	if i := slices.IndexFunc(m.ledger.Members, isSource); i >= 0 {

@@ -65,6 +65,7 @@ func (e Observed) apply(m *Machine, now time.Duration) {
 // recordCheck brings every part of the machine up to date with the result of a check.
 func (m *Machine) recordCheck(now time.Duration, e Observed) {
 	s := m.upkeep.Observe(now, e.State, m.ledger.buildExpect().Members)
+	s.Problems = m.ledger.withoutAcceptedDelay(s)
 	if e.IsReplica(s) {
 		s.Lag = e.ledger.estimateLag(s, e.Reading)
 		s.Problems = append(m.compareTables(s), s.Problems...)

@@ -130,6 +130,9 @@ func (m *Machine) summarizeRehearsal() (report proof.Rehearsal, problems []dbsta
 	for _, f := range r.findings {
 		// A missing table or library counts only if the counterpart is known to have it.
 		stepFails := f.Needs == ""
+		if !stepFails && m.isDelayed() { // it may not have replayed that yet
+			continue
+		}
 		f.Warns = stepFails || r.counterpartReport.Done // otherwise it is only listed
 		if stepFails && m.ledger.isPrimary() {
 			f.Text += "; so the primary can't drop a failed standby, or switch over"

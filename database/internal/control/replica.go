@@ -31,6 +31,7 @@ type replicaState struct {
 	followEnablesAcks  bool          // the running Follow makes it acknowledge
 	pausedSince        time.Duration // since when replay is paused at pausedPosition
 	pausedPosition     string
+	awaitsDelayIn      uint64 // the epoch in which the last Follow ended with [AwaitsDelay], or 0
 	copyState
 }
 
@@ -88,6 +89,8 @@ func (m *Machine) chooseAsReplica(now time.Duration) (Step, string) {
 		return noStep, "no action, because " + primary.Node + " accepts no writes and a failover may follow"
 	case g.isStandby() && primary.Outdated && !restarted:
 		return noStep, "no action until " + primary.Node + " reports its database state"
+	case m.awaitsDelay():
+		return Follow, "this delayed replica connects to " + primary.Node + " when it has replayed what it has"
 	case s.Connected && s.Replay.Blocked != "":
 		return Follow, s.Replay.Blocked + "; solevip keeps trying to resume it"
 	}

@@ -66,6 +66,8 @@ func (m *Machine) WhyNotVerify() error {
 		return fmt.Errorf("%s is not a replica", g.Self)
 	case !m.server.Up:
 		return errors.New("the database server is not responding")
+	case m.isDelayed():
+		return fmt.Errorf("%s is delayed by %v, so its data are never those of the primary", g.Self, m.server.Delay)
 	case !m.isReplicating():
 		return fmt.Errorf("the database server is not replicating from %s", g.Data.Primary)
 	}
@@ -97,6 +99,9 @@ func (m *Machine) scheduleVerification(now time.Duration) {
 	}
 	if g.isPrimary() || m.isReplicating() {
 		v.RecordPromotions(g.promotionPositions)
+	}
+	if m.isDelayed() {
+		v.RecordDelay()
 	}
 	if g.isPrimary() && v.Doubts().Newest() != 0 {
 		m.settleDoubts()

@@ -9,6 +9,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,7 +21,17 @@ import (
 type Tail struct {
 	first   Transaction
 	ofUsers bool
+	spans   []Span
 }
+
+// Span is the transactions of one server, in one domain, from First to the number Last.
+type Span struct {
+	First Transaction
+	Last  uint64
+}
+
+// Spans returns the GTIDs of the tail.
+func (t Tail) Spans() []Span { return t.spans }
 
 // Add makes the next transaction of the log a part of the tail.
 func (t *Tail) Add(next Transaction) {
@@ -28,6 +39,14 @@ func (t *Tail) Add(next Transaction) {
 		t.first = next
 	}
 	t.ofUsers = t.ofUsers || next.OfUsers
+	i := slices.IndexFunc(t.spans, func(s Span) bool {
+		return s.First.Server == next.Server && s.First.Domain == next.Domain && s.First.UUID == next.UUID
+	})
+	if i < 0 {
+		t.spans = append(t.spans, Span{next, next.Number})
+	} else {
+		t.spans[i].Last = next.Number
+	}
 }
 
 // Keep saves a tail beside a data directory, and returns the file once the disk has it. A tail with
@@ -65,7 +84,7 @@ func KeepFrom(data string, paths []string, isFirst func(Transaction) bool) error
 	earlier, newest := paths[:len(paths)-1], paths[len(paths)-1]
 	var whole, tail Tail
 	log, err := Read(data, newest, func(_ Log, next Transaction) {
-		if whole.Add(next); tail != (Tail{}) || isFirst(next) {
+		if whole.Add(next); len(tail.spans) > 0 || isFirst(next) {
 			tail.Add(next)
 		}
 	})
@@ -74,7 +93,7 @@ func KeepFrom(data string, paths []string, isFirst func(Transaction) bool) error
 		return err
 	case log.Encrypted:
 		return errors.New("the binary log is encrypted")
-	case tail == Tail{}:
+	case len(tail.spans) == 0:
 		if err := KeepFrom(data, earlier, isFirst); err != nil {
 			return err
 		}

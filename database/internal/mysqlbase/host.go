@@ -12,8 +12,10 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/account"
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/confine"
 	"github.com/solevip/solevip/database/internal/mysqlclients"
+	"github.com/solevip/solevip/database/internal/mysqldelay"
 	"github.com/solevip/solevip/database/internal/mysqlverify"
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/internal/signals"
@@ -73,6 +75,7 @@ type Host struct {
 	roster
 	Rebuilder *Rebuilder
 	Trust     *trust.Peers
+	Delay     *mysqldelay.Memory
 
 	kind    Kind
 	o       *Options
@@ -119,7 +122,7 @@ func New(kind Kind, o *Options) (*Host, error) {
 	h.kept, h.lanes, h.remotes.parked = newKept(h.logIn, h.exited), newLanes(), map[string]*link{}
 	h.watcher.IsMariaDB = kind.Name == "MariaDB"
 	h.Rebuilder, h.Trust = &Rebuilder{host: h}, trust.Open(o.Account, h.accounts, o.Data, o.Log)
-	h.source = h.newSource()
+	h.source, h.Delay = h.newSource(), mysqldelay.Open(o.Data)
 	return h, nil
 }
 
@@ -131,4 +134,11 @@ func (h *Host) Disconnect() {
 	h.leavePlaces()
 	h.kept.close()
 	h.remotes.closeIdle(0)
+}
+
+// RecordDelay remembers the delay that a complete check has found.
+func (h *Host) RecordDelay(s dbstate.State) {
+	if err := h.Delay.Record(s); err != nil {
+		h.o.Log.Warn("the replica's delay was not saved; set it again if a rebuild loses it", "err", err)
+	}
 }

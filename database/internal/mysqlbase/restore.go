@@ -150,6 +150,7 @@ func (rb *Rebuilder) catchUp(ctx context.Context, b database.Backup, r Restoring
 	if err != nil {
 		return err
 	}
+	defer rb.host.Delay.Suspend()()
 	for _, id := range []string{strconv.FormatUint(uint64(rand.Uint32()|1<<31), 10), own["id"]} {
 		if err := r.Stop(ctx); err != nil {
 			return err

@@ -40,3 +40,9 @@ func (Shared) OverrideLimits(context.Context) error { return nil }
 
 // RestoreLimits has nothing to undo.
 func (Shared) RestoreLimits(context.Context) error { return nil }
+
+// ReadRemovals lists the transactions that solevip has removed.
+func (s Shared) ReadRemovals() ([]string, error) { return local.ReadRemovals(s.o.Data) }
+
+// AddRemoval adds to that list.
+func (s Shared) AddRemoval(positions string) { local.AddRemoval(s.o.Log, s.o.Data, positions) }

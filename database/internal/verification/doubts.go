@@ -89,6 +89,14 @@ func (s *State) RecordPromotions(positions []string) {
 	s.saved.Promotion = cmp.Or(append(slices.Clip(positions), noPromotion)...)
 }
 
+// RecordDelay says that this replica is delayed. The primary ends its doubts without such a replica,
+// so that compares everything once it can.
+func (s *State) RecordDelay() {
+	if s.saved.Own.Missed.Serial == 0 {
+		s.raise(&s.saved.Own.Missed)
+	}
+}
+
 // Replica is another member, as it last reported.
 type Replica struct {
 	Reports bool

@@ -80,7 +80,7 @@ func awaitStreaming(ctx context.Context, i Init) {
 		s, g, err := i.status(ctx)
 		if err == nil && slices.ContainsFunc(g.Database.Nodes, func(n api.DatabaseNode) bool {
 			follows := n.Node == s.Node && n.Node != g.Database.Primary && !n.Detached
-			return follows && (n.State != api.DatabaseStreaming || n.Untrusted)
+			return follows && (!n.State.IsHealthyReplica() || n.Untrusted)
 		}) {
 			return errors.New("the replica is not streaming yet")
 		}

@@ -96,7 +96,10 @@ func (f Facts) State() dbstate.State {
 	}
 	out.Waits = false // a standby's commits are the primary's
 	out.Source, out.Received = f.Follows(), f.Server["received"]
-	out.Connected = f.Receiver["status"] == "streaming"
+	out.Connected = f.Streams()
+	if ms, err := strconv.Atoi(f.Settings["recovery_min_apply_delay"]); err == nil && f.Delayed() {
+		out.Delay = time.Duration(ms) * time.Millisecond
+	}
 	_, stands := f.obstacle()
 	out.Unsure, out.Replay = f.applierWaits(), f.replay()
 	out.Applying, out.Acknowledges = !stands, f.acknowledges()
@@ -201,6 +204,13 @@ func (f Facts) Target() string {
 	return ""
 }
 
+// Streams reports whether the standby receives WAL. A delayed one keeps its connection when its source
+// is changed, and that connection doesn't count.
+func (f Facts) Streams() bool {
+	hasOldSource := f.Delayed() && pgsql.ParseConninfo(f.Receiver["conninfo"])["host"] != f.Source["host"]
+	return f.Receiver["status"] == "streaming" && !hasOldSource
+}
+
 // Delayed reports whether the standby has an apply delay of a second or more.
 func (f Facts) Delayed() bool { return len(f.Settings["recovery_min_apply_delay"]) > len("999") }
 
@@ -268,9 +278,10 @@ func (f Facts) StandbyProblems() (out []dbstate.Problem) {
 	}
 	if f.Delayed() {
 		out = append(out, dbstate.Problem{
-			Code:   problem.Behind,
-			Text:   "recovery_min_apply_delay is " + f.Settings["recovery_min_apply_delay"] + " ms: a delayed standby can't be synchronous, and never takes over",
-			Remedy: "to allow failover, run on that standby: ALTER SYSTEM SET recovery_min_apply_delay = 0; SELECT pg_reload_conf()", Breaks: true,
+			Code: problem.Behind,
+			Text: "recovery_min_apply_delay is " + f.Settings["recovery_min_apply_delay"] + " ms: a delayed standby can't be synchronous, and never takes over",
+			Remedy: "list that member in database.async, or run on it: " +
+				"ALTER SYSTEM SET recovery_min_apply_delay = 0; SELECT pg_reload_conf()", Breaks: true,
 		})
 	}
 	if name := f.Target(); name != "" {

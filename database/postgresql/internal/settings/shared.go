@@ -20,6 +20,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/install"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/versions"
 )
 
 // local matches the settings that are not compared. Those in the first line belong to the machine,
@@ -72,6 +73,11 @@ func Read(ctx context.Context, c pgsql.Querier, files access.Rules, programs *in
 		}
 	}
 	out := []database.Setting{drift.Version(all[2][0]["major"])}
+	major, _ := strconv.Atoi(all[2][0]["major"])
+	collations, _ := versions.ReadDefaults(ctx, c, major) // the rehearsal reports a locale that is missing
+	for _, r := range collations {
+		out = append(out, drift.CollationVersion(r["name"], r["version"]))
+	}
 	for _, r := range all[1] {
 		set := fromRow(r, values, written)
 		out = append(out, derived(set)...)

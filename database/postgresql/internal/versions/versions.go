@@ -57,6 +57,12 @@ func (s Source) readServer(ctx context.Context) (found server, err error) {
 	return found, err
 }
 
+// ReadDefaults returns the name and the version of each database whose own collation has a version.
+func ReadDefaults(ctx context.Context, c pgsql.Querier, major int) ([]pgsql.Row, error) {
+	return c.Rows(ctx, "SELECT * FROM (SELECT datname AS name, "+defaultVersion(major)+
+		" AS version FROM pg_database WHERE datallowconn) AS d WHERE version <> '' ORDER BY name")
+}
+
 // defaultVersion is an expression for the version of the database's own collation.
 func defaultVersion(major int) string {
 	if major >= 15 {

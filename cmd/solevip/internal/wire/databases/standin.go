@@ -64,6 +64,8 @@ func (u unreachable) Received() uint64                                  { return
 func (u unreachable) Describe(context.Context) (any, error)             { return nil, u.why }
 func (u unreachable) Restore(context.Context, database.Backup) error    { return u.why }
 func (u unreachable) MarkGap(context.Context, string) error             { return u.why }
+func (u unreachable) ReadRemovals() ([]string, error)                   { return nil, u.why }
+func (u unreachable) AddRemoval(string)                                 {}
 func (u unreachable) ReadNote(context.Context) ([]byte, error)          { return nil, u.why }
 func (u unreachable) WriteNote(context.Context, []byte) error           { return u.why }
 func (u unreachable) LoadKeys(context.Context, database.KeyLoad) error  { return u.why }
