@@ -183,10 +183,7 @@ func (p *Process) options() daemon.Options {
 		o.Groups = append(o.Groups, p.group(i, name))
 	}
 	if w.plan.Observed || w.plan.Preempt { // a failback needs the other members' checks of the fence devices
-		o.PublishEvery = p.file.ttl
-	}
-	if w.plan.Observed {
-		o.Notify = w.audit.chronicle.notified
+		o.PublishEvery, o.Notify = p.file.ttl, w.audit.chronicle.notified
 	}
 	if slices.Contains(w.voters(), "arb") {
 		o.Nodes = append(o.Nodes, daemon.Node{Name: "arb", Arbiter: true, Address: w.nodes[w.plan.Members].address})
