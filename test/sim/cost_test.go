@@ -3,7 +3,6 @@ package sim
 import (
 	"context"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -133,7 +132,7 @@ func drainWaitsForVote(drained, closed int) func(*World) {
 		w.closePort(w.nodes[closed], true)
 		w.runTo(w.now + voteNoticeTime)
 		c := w.drain(w.nodes[drained], succeeds)
-		if w.rests(holder, time.Minute); c.ran || w.lockHolder() != "" || !strings.Contains(c.last.Why, "quorum") {
+		if w.rests(holder, time.Minute); c.ran || w.lockHolder() != "" || c.last.Refusal != nil {
 			w.fail("cost", "the command ran: %v; the lock is with %q; the answer is %+v", c.ran, w.lockHolder(), c.last)
 		}
 		w.closePort(w.nodes[closed], false)

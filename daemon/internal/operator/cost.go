@@ -64,7 +64,7 @@ func weightedPriority(cl *snapshot.Cluster, g *snapshot.Group, member string) in
 
 // steerHandOvers prepares for a node to go out of service. Its groups would go to the synchronous
 // standby, or by priority. Where that may cost a failover, this names the target of a switchover instead.
-func (q *Moves) steerHandOvers(ctx context.Context, snap *snapshot.Snapshot, req api.OutOfServiceRequest) error {
+func steerHandOvers(ctx context.Context, q *Moves, snap *snapshot.Snapshot, req api.OutOfServiceRequest) error {
 	forecaster := status.Forecaster(snap)
 	var moves []arbiter.Move
 	for _, g := range snap.Groups {

@@ -554,7 +554,7 @@ func (q *Moves) OutOfService(ctx context.Context, req api.OutOfServiceRequest) e
 				return err
 			}
 		}
-		if err := q.steerHandOvers(ctx, snap, req); err != nil {
+		if err := steerHandOvers(ctx, q, snap, req); err != nil {
 			return err
 		}
 		served = status.ServedBy(snap, req.Node)
