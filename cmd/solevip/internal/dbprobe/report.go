@@ -96,7 +96,7 @@ func (r Report) String() string {
 		line("longest pause", "%s", seconds(r.LongestPauseMS))
 	}
 	if w := r.Waiting; w != nil && w.Open {
-		line("waiting client", "at least %s without a reply or an error, and still waiting", seconds(w.LongestMS))
+		line("waiting client", "at least %s without a reply or an error, when the probe ended", seconds(w.LongestMS))
 	} else if w != nil {
 		line("waiting client", "at most %s without a reply or an error", seconds(w.LongestMS))
 	}
