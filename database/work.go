@@ -21,6 +21,8 @@ type Work struct {
 	Session string
 	// Backup says that it is a backup, and no write.
 	Backup bool
+	// End is the statement with which an administrator aborts it, or "".
+	End string
 }
 
 // Holds is the reason why a switchover is refused while the work lasts.
@@ -28,5 +30,9 @@ func (w Work) Holds() error {
 	if w.Backup {
 		return errors.New("a switchover would abort the backup running in " + w.Session)
 	}
-	return errors.New("the transaction in " + w.Session + " is still open")
+	why := "the transaction in " + w.Session + " is still open"
+	if w.End != "" {
+		why += "; to abort it, run " + w.End + " on the primary"
+	}
+	return errors.New(why)
 }

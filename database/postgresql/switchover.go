@@ -64,7 +64,10 @@ func (p *probe) Unfinished(ctx context.Context) ([]database.Work, error) {
 func (c *session) unfinished(ctx context.Context, before, or string) (out []database.Work, err error) {
 	rows, err := c.Rows(ctx, fmt.Sprintf(unfinishedQuery, before, or))
 	for _, r := range rows {
-		out = append(out, database.Work{ID: r["pid"] + " " + r["since"], Session: fmt.Sprintf("session %s of %s@%s", r["pid"], r["account"], r["host"])})
+		out = append(out, database.Work{
+			ID: r["pid"] + " " + r["since"], End: "SELECT pg_terminate_backend(" + r["pid"] + ")",
+			Session: fmt.Sprintf("session %s of %s@%s", r["pid"], r["account"], r["host"]),
+		})
 	}
 	return out, err
 }

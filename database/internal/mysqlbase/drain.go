@@ -32,10 +32,10 @@ var changes = regexp.MustCompile(`(?is)^\s*(/\*.*?\*/\s*)*(INSERT|REPLACE|UPDATE
 // waits for a lock, or changes a table's definition.
 func (t thread) work() (out []database.Work) {
 	if t.writes && !t.prepared {
-		out = append(out, database.Work{ID: t.id + " " + t.number, Session: t.String()})
+		out = append(out, database.Work{ID: t.id + " " + t.number, Session: t.String(), End: "KILL " + t.id})
 	}
 	if (t.busy > 0 || t.awaitedLock() != "") && changes.MatchString(t.statement) {
-		out = append(out, database.Work{ID: t.id + " statement", Session: t.String()})
+		out = append(out, database.Work{ID: t.id + " statement", Session: t.String(), End: "KILL " + t.id})
 	}
 	return out
 }
