@@ -91,6 +91,7 @@ PLAY_production = -parallel 2 -args -db.all -db.production
 PLAY_large      = -run TestLarge -args -db.megabytes=$(MEGABYTES)
 test-db: setup ## play all scenarios of a database under load: plain, without fencing, in production, and with 5 GB (root)
 	@test/setup-mysql.sh
+	@test/setup-percona.sh
 	@rm -f bin/databases.md; mkdir -p bin
 	code=0; $(foreach profile,$(PROFILE),SOLEVIP_TIER=all SOLEVIP_FIGURES=$(CURDIR)/bin/databases.md $(GO) test ./test/db -count 1 -timeout 6h \
 		$(or $(PLAY_$(profile)),$(error PROFILE is plain, lease, production or large)) -db.kind="$(DB)" -db.scenario="$(SCENARIO)" || code=1;) \

@@ -14,6 +14,11 @@ func (c *Client) OutOfService(ctx context.Context, r OutOfServiceRequest) error 
 	return outOfServiceRoute.run(ctx, c, r)
 }
 
+// RunningWork implements [Requests].
+func (c *Client) RunningWork(ctx context.Context, r WorkRequest) ([]Work, error) {
+	return workRoute.ask(ctx, c, r)
+}
+
 // FenceTest implements [Requests].
 func (c *Client) FenceTest(ctx context.Context, r FenceTestRequest) ([]DeviceCheck, error) {
 	return fenceTestRoute.ask(ctx, c, r)

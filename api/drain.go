@@ -78,7 +78,7 @@ type DrainRequest struct {
 	Failure string `json:"failure,omitempty"`
 	Reboots bool   `json:"reboots,omitempty"`
 	// Force releases the lock of a node whose command may still run. With [DrainAcquire] it lets the
-	// switchovers lose replication slots.
+	// switchovers lose replication slots, and waits for no running work.
 	Force bool `json:"force,omitempty"`
 }
 
@@ -87,6 +87,8 @@ type DrainAnswer struct {
 	// Ready says that the node has the lock, and holds no group. Otherwise Why is what it waits for.
 	Ready bool   `json:"ready,omitempty"`
 	Why   string `json:"why,omitempty"`
+	// AwaitsWork says that this drain, or another node's, waits for running work. That wait has its own limit.
+	AwaitsWork bool `json:"awaits_work,omitempty"`
 	// Attempted says that Why is the error of a hand-over, which clients may have noticed.
 	Attempted bool               `json:"attempted,omitempty"`
 	Moves     []SwitchoverAnswer `json:"moves,omitempty"`

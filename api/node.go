@@ -22,6 +22,8 @@ type Requests interface {
 	Switchover(ctx context.Context, r SwitchoverRequest) (SwitchoverAnswer, error)
 	// OutOfService takes a node out of service, or puts it back in service.
 	OutOfService(ctx context.Context, r OutOfServiceRequest) error
+	// RunningWork lists the backups, dumps and schema changes that a planned step would cut off.
+	RunningWork(ctx context.Context, r WorkRequest) ([]Work, error)
 	// Drain takes a step of the node's drain.
 	Drain(ctx context.Context, r DrainRequest) (DrainAnswer, error)
 

@@ -18,6 +18,7 @@ var (
 	switchoverRoute   = post("/v1/switchover", Node.Switchover)
 	outOfServiceRoute = postCommand("/v1/standby", Node.OutOfService)
 	drainRoute        = post("/v1/drain", Node.Drain)
+	workRoute         = post("/v1/work", Node.RunningWork)
 
 	fenceTestRoute    = post("/v1/fence/test", Node.FenceTest)
 	fenceOffRoute     = post("/v1/fence/off", Node.FenceOff)

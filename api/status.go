@@ -110,6 +110,8 @@ type Machine struct {
 	OutOfService string `json:"standby,omitempty"`
 	// Drain says that it waits for the drain lock, or what it does with it.
 	Drain DrainState `json:"drain,omitempty"`
+	// DrainAwaits is the running work for which its drain waits; null without any.
+	DrainAwaits *AwaitedWork `json:"drain_awaits,omitempty"`
 	// FencePathOK says whether the last check of a level of its fence devices succeeded; null when
 	// it has none or none was checked yet.
 	FencePathOK *bool `json:"fence_path_ok"`

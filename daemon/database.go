@@ -36,8 +36,9 @@ type databaseState struct {
 	tracker      problem.Tracker // of this node's own server
 	wanted       string          // the standby that a switchover on this node waits for
 	checkRequest uint64          // grows when a planned move on this node needs the servers checked
-	clients      clients.Saved   // as in [rundir.Return]
-	dismissed    uint64          // the epoch whose clients an operator on this node is dismissing, or 0
+	jobRequest   jobRequest
+	clients      clients.Saved // as in [rundir.Return]
+	dismissed    uint64        // the epoch whose clients an operator on this node is dismissing, or 0
 	// awaitsStandby is set if the database had a standby, or a nominee, while this node was out of
 	// service. The node then serves until it can hand over.
 	awaitsStandby bool
@@ -280,7 +281,7 @@ func keeperInput(cl *snapshot.Cluster, g *snapshot.Group, peers []dbstate.Peer) 
 	}
 	s.Holds = in.Holder.Node == in.Data.Primary && in.Data.Epoch == in.Epoch && in.Suspect.IsZero()
 	s.HandedOver = in.Evidence == arbiter.Released && (in.MovedTo == cl.Self || fitness.OutOfService(cl.Record, in.Previous) != "")
-	s.Up = cl.Record.Up(g.LedgerName)
+	s.Up, s.JobRequests = cl.Record.Up(g.LedgerName), readJobRequests(cl, g.LedgerName)
 	s.Taken = !in.Holder.IsZero() && in.Holder.Node != cl.Self
 	for _, n := range cl.Nodes {
 		if request, made := cl.Record.Nodes[n.Name].Server(g.LedgerName + wantedSuffix); made && !cl.Silent(n.Name) {

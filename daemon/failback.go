@@ -2,10 +2,12 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"time"
 
+	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/claim"
 	"github.com/solevip/solevip/daemon/health"
@@ -137,12 +139,15 @@ func (p *preemptor) begin(g *group, f failback.Facts, move operator.Failback) {
 	if f.IsFailover(p.o.Node) {
 		kind = "failover"
 	}
-	p.log.Info(kind+": requesting a switchover to this node", "group", g.o.Name, "holder", f.Holder,
-		"priority", s.rank.Priority, "holder_priority", f.Ranks[f.Holder].Priority)
+	if kind == "failover" || !s.timer.AwaitsWork() { // otherwise it only asks the servers again
+		p.log.Info(kind+": requesting a switchover to this node", "group", g.o.Name, "holder", f.Holder,
+			"priority", s.rank.Priority, "holder_priority", f.Ranks[f.Holder].Priority)
+	}
+	cutsWorkOff := s.timer.CutsWorkOff()
 	s.moving = true
 	p.underWay++
 	p.mailbox.Go(func(ctx context.Context) {
-		err := move.Run(ctx)
+		err := move.Run(ctx, cutsWorkOff)
 		p.mailbox.Post(func(now time.Duration) {
 			s.moving = false
 			p.underWay--
@@ -150,9 +155,29 @@ func (p *preemptor) begin(g *group, f failback.Facts, move operator.Failback) {
 				s.timer.Arrived(now)
 				return
 			}
+			if running, is := errors.AsType[operator.WorkRuns](err); is {
+				p.awaitWork(now, g, running)
+				return
+			}
 			s.timer.Failed(now)
 			p.log.Warn("the "+kind+" failed; solevip tries again after a back-off", "group", g.o.Name, "error", err)
 		})
+	})
+}
+
+// awaitWork puts a failback off.
+func (p *preemptor) awaitWork(now time.Duration, g *group, running operator.WorkRuns) {
+	timer := &g.failback.timer
+	isNew := !timer.AwaitsWork()
+	timer.FoundWork(now, func(left time.Duration) string {
+		awaited := api.NewAwaitedWork(running.Error(), time.Now().Add(left))
+		log := p.log.With("group", g.o.Name, "work", running.All())
+		if left == 0 {
+			log.Warn("the failback has waited for running work up to its limit, and goes on")
+		} else if isNew {
+			log.Info("the failback waits for running work", "until", awaited.Until)
+		}
+		return awaited.Text()
 	})
 }
 

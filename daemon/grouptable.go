@@ -40,6 +40,8 @@ type groupTable struct {
 	changed    bool           // some group has changed since the last updateSession
 	summary    snapshot.Group // the buffer of summaries
 	saved      history.Saved  // the content of the file of outages
+
+	drainWait api.AwaitedWork // what this node's drain waits for, or zero
 }
 
 // routerKey finds the virtual router that an advert is for.
@@ -222,6 +224,7 @@ func (t *groupTable) updateSession(cl *snapshot.Cluster, s *claim.Session) (news
 			served[g.nameIn(cl.Record)+checkSuffix] = arbiter.Served{RunID: strconv.FormatUint(n, 10)}
 		}
 	}
+	t.addJobLines(cl, served)
 	news = s.TellDown(arbiter.Down(down...))
 	servers := arbiter.Servers(served)
 	if servers != "" {

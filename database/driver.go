@@ -90,6 +90,10 @@ type Probe interface {
 	// transaction that has written or locked a row, a long statement that writes, and a backup. It
 	// leaves out transactions that have only read, prepared ones, and solevip's own.
 	Unfinished(ctx context.Context) ([]Work, error)
+	// Jobs lists the backups, dumps and schema changes that run now, in any role, and never from a
+	// cache. It leaves out endless streams of the log, and whatever a dead tool has left behind. It is
+	// called only while a step is planned, and never beside itself.
+	Jobs(ctx context.Context) ([]dbstate.Job, error)
 	// Greet connects to another member's server at a VIP or node port, as a client does. On default
 	// settings a success leaves no trace in that server's log or error counters.
 	Greet(ctx context.Context, server dbstate.Peer, at netip.AddrPort) dbstate.Greeting

@@ -79,6 +79,7 @@ type Keeper struct {
 	heartbeatNow signal
 	responded    signal // a check has found the server up
 	recorded     signal // the ledger's record may have changed
+	jobsAsked    signal // a node wants to know the running jobs
 	promoted     signal // the clients are about to come
 
 	signalsTurn chan struct{}      // held while the signals are read
@@ -106,7 +107,7 @@ func NewKeeper(o Options) *Keeper {
 	k := &Keeper{
 		o: o, lanes: runner.New(), gapPrefix: rand.Text()[:16], signalsTurn: make(chan struct{}, 1),
 		checkNow: newSignal(), heartbeatNow: newSignal(), responded: newSignal(), recorded: newSignal(),
-		promoted: newSignal(),
+		promoted: newSignal(), jobsAsked: newSignal(),
 	}
 	for i := range k.timers {
 		k.timers[i] = time.NewTimer(time.Hour)
@@ -161,6 +162,8 @@ func (k *Keeper) dispatch(now time.Duration, e control.Event, start func(control
 			k.checkNow.send()
 		case control.HeartbeatNow:
 			k.heartbeatNow.send()
+		case control.ListJobs:
+			k.jobsAsked.send()
 		case control.SetTimer:
 			k.timers[a.Timer].Reset(a.After)
 		case control.Expect:

@@ -20,7 +20,7 @@ func (k *Keeper) Run(ctx context.Context) {
 	var watchers sync.WaitGroup
 	defer watchers.Wait()
 	loops := []func(context.Context){
-		k.runHeartbeats, k.watchExits, k.watchTimers, k.hold.run, k.watchSignals, k.watchClients,
+		k.runHeartbeats, k.watchExits, k.watchTimers, k.hold.run, k.watchSignals, k.watchClients, k.watchJobs,
 	}
 	for _, watch := range loops {
 		watchers.Go(func() { watch(ctx) })

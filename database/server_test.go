@@ -169,6 +169,7 @@ func (*server) Backlog(context.Context) (dbstate.Backlog, error) {
 	return dbstate.Backlog{}, errors.ErrUnsupported
 }
 func (*server) Unfinished(context.Context) ([]Work, error)   { return nil, nil }
+func (*server) Jobs(context.Context) ([]dbstate.Job, error)  { return nil, nil }
 func (*server) FeedsRewind(context.Context) (bool, error)    { return false, nil }
 func (*server) TestDisks(context.Context) error              { return nil }
 func (*server) Flush(context.Context) error                  { return nil }

@@ -61,16 +61,22 @@ func newView(s api.Status, now time.Time) view {
 	return v
 }
 
-// drain has a line on the drain lock, unless that is stuck, and so among the tasks.
-func (v view) drain() []string {
+// drain has a line on the drain lock, unless that is stuck, and so among the tasks. It has another for
+// each drain that waits for running work.
+func (v view) drain() (lines []string) {
 	if d := v.Status.Drain; d != nil && !d.Stuck {
 		line := d.Text() + " (since " + Ago(d.Since, v.Now) + ")"
 		if d.Awaits != "" {
 			line += "; " + d.Awaits
 		}
-		return []string{line}
+		lines = append(lines, line)
 	}
-	return nil
+	for _, n := range v.Status.Nodes {
+		if n.DrainAwaits != nil {
+			lines = append(lines, "the drain of "+n.Name+" waits, because "+n.DrainAwaits.Text())
+		}
+	}
+	return lines
 }
 
 // Title is what the browser's tab shows: the worst verdict. Beside a green one it counts the tasks.

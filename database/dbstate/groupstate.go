@@ -26,6 +26,8 @@ type GroupState struct {
 	Wanted string
 	// CheckRequests has a number for each node that grows when a planned move needs a new check.
 	CheckRequests map[string]uint64
+	// JobRequests has a number for each node that grows when a planned step needs the running jobs.
+	JobRequests map[string]uint64
 	// Taken says that another node has claimed the group.
 	Taken bool
 	// HandedOver says that the previous holder released the group on purpose.

@@ -20,6 +20,7 @@ import (
 	"github.com/solevip/solevip/database/internal/lag"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/mysqldelay"
+	"github.com/solevip/solevip/database/internal/mysqljobs"
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/internal/problem"
@@ -41,6 +42,7 @@ type probe struct {
 	skips  skipCheck
 	// uninstrumented is the process that should have performance_schema, and hasn't.
 	uninstrumented runner.Cache[local.Process]
+	jobs           mysqljobs.Finder
 
 	mu      sync.Mutex
 	last    facts // of the last check that could read all of them
@@ -277,6 +279,11 @@ func (pr *probe) HasReceived(ctx context.Context, at string) (bool, error) {
 // Check implements [database.Probe].
 func (pr *probe) Check(ctx context.Context) dbstate.State {
 	return pr.host.Observe(func() dbstate.State { return pr.observe(ctx) })
+}
+
+// Jobs implements [database.Probe].
+func (pr *probe) Jobs(ctx context.Context) ([]dbstate.Job, error) {
+	return pr.db.mover().Jobs(ctx, &pr.jobs)
 }
 
 // Unfinished implements [database.Probe].

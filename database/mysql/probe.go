@@ -16,6 +16,7 @@ import (
 	"github.com/solevip/solevip/database/internal/lag"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/mysqldelay"
+	"github.com/solevip/solevip/database/internal/mysqljobs"
 	"github.com/solevip/solevip/database/internal/relaysync"
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/local"
@@ -44,6 +45,7 @@ type probe struct {
 	identifying, comparing runner.Cache[struct{}]
 	gaps                   gaps
 	metered                metered
+	jobs                   mysqljobs.Finder
 
 	mu    sync.Mutex
 	last  facts // of the last complete check
@@ -317,6 +319,11 @@ func (p *probe) HasReceived(ctx context.Context, position string) (bool, error) 
 // Check implements [database.Probe].
 func (p *probe) Check(ctx context.Context) dbstate.State {
 	return p.host.Observe(func() dbstate.State { return p.observe(ctx) })
+}
+
+// Jobs implements [database.Probe].
+func (p *probe) Jobs(ctx context.Context) ([]dbstate.Job, error) {
+	return p.db.mover().Jobs(ctx, &p.jobs)
 }
 
 // Unfinished implements [database.Probe].

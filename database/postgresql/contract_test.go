@@ -78,6 +78,10 @@ func (m contractMember) PauseReplay(ctx context.Context) error {
 // BlockReplay can only pause, because no lock of a reader keeps an INSERT from being replayed.
 func (m contractMember) BlockReplay(ctx context.Context) error { return m.PauseReplay(ctx) }
 
+func (m contractMember) BeginDump(ctx context.Context) error {
+	return contract.Repeat(ctx, m.Connect, "SET application_name = pg_dump")
+}
+
 func (m contractMember) Connect(ctx context.Context) (contract.Session, error) {
 	c, err := m.n.client(ctx)
 	return contractSession{c}, err

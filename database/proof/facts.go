@@ -125,6 +125,8 @@ type Facts struct {
 	Refusals uint64 `json:"refusals,omitempty"`
 	Refused  string `json:"refused,omitempty"`
 	Backup   string `json:"backup,omitempty"`
+	// Jobs is nil in release 0.5.0.
+	Jobs *JobReport `json:"jobs,omitempty"`
 
 	// Obstacle is why this node could not take the group from a silent writer, whatever its data.
 	Obstacle string `json:"obstacle,omitempty"`

@@ -66,7 +66,7 @@ func halves() []suite {
 func parts() []suite {
 	cache, _ := os.UserCacheDir() // without one, the set-up fails first
 	newest := []string{"SOLEVIP_POSTGRESQL=/var/cache/solevip/postgresql/bin", "SOLEVIP_MYSQL=" + filepath.Join(cache, "solevip/mysql")}
-	db, mysql := []string{"test/db"}, []string{"setup-mysql.sh"}
+	db, mysql := []string{"test/db"}, []string{"setup-mysql.sh", "setup-percona.sh"}
 	ownPart := slices.Concat(sim, drivers, clusters, []string{"test/packages", "test/recipes", "test/clouds"})
 
 	all := []suite{
@@ -117,10 +117,12 @@ func parts() []suite {
 	oldest := []string{"SOLEVIP_MYSQL=" + filepath.Join(cache, "solevip/mysql-8.0")}
 	const everyMySQLScenario = "-parallel=3 -db.all -db.kind=mysql"
 	all = append(all,
-		part("db-mysql-8.0", "the driver and all failure scenarios with MySQL 8.0", []string{"setup-mysql.sh 8.0"},
+		part("db-mysql-8.0", "the driver and all failure scenarios with MySQL 8.0",
+			[]string{"setup-mysql.sh 8.0", "setup-percona.sh"},
 			step{packages: []string{"database/mysql"}, env: oldest},
 			step{packages: db, flags: everyMySQLScenario, env: oldest}),
-		part("db-mysql-9", "all failure scenarios with the MySQL of Debian unstable", []string{"setup-mysql.sh unstable"},
+		part("db-mysql-9", "all failure scenarios with the MySQL of Debian unstable",
+			[]string{"setup-mysql.sh unstable", "setup-percona.sh"},
 			step{packages: db, flags: everyMySQLScenario, env: newest}))
 	for _, kind := range dbkind.Names() {
 		all = append(all, part("production-"+kind, "db-"+kind+" beside backups, an archive, a full pool and a replica", mysql,

@@ -50,6 +50,7 @@ var flaws = []flaw{
 	{name: "a rehearsal switches the wait off", promise: "a rehearsal", method: "Rehearse",
 		after: func(s *Server) { s.waits = false }},
 	{name: "Census takes a replica for a client", promise: "Census", method: "Census"},
+	{name: "Jobs lists nothing", promise: "Jobs", method: "Jobs", skips: true},
 	{name: "Await accepts the relay log", promise: "a comparison", method: "Await", skips: true},
 	{name: "Sum counts no row", promise: "a comparison", method: "Sum", skips: true},
 	{name: "a replica's sums leave a row out", promise: "a comparison", method: "Sum",
@@ -185,6 +186,11 @@ func (f flawed) Start(ctx context.Context, role database.Role) error {
 func (f flawed) Rehearse(ctx context.Context, clients []dbstate.Client) (found []dbstate.Finding, _ error) {
 	err := f.do("Rehearse", func() (err error) { found, err = f.statements.Rehearse(ctx, clients); return err })
 	return found, err
+}
+
+func (f flawed) Jobs(ctx context.Context) (jobs []dbstate.Job, _ error) {
+	err := f.do("Jobs", func() (err error) { jobs, err = f.statements.Jobs(ctx); return err })
+	return jobs, err
 }
 
 func (f flawed) Census(ctx context.Context, withCounters bool) (dbstate.Census, error) {

@@ -133,6 +133,11 @@ func (m *contractMember) BlockReplay(ctx context.Context) error {
 	return m.change(ctx, func(s *Server) { s.stuck, s.blocked = s.n.w.now+time.Hour, s.n.w.now })
 }
 
+func (m *contractMember) BeginDump(ctx context.Context) error {
+	context.AfterFunc(ctx, func() { _ = m.change(context.Background(), func(s *Server) { s.jobs = nil }) })
+	return m.change(ctx, func(s *Server) { s.jobs = aDump })
+}
+
 func (m *contractMember) Route(source dbstate.Peer) (dbstate.Peer, error) { return source, nil }
 
 func (m *contractMember) SetLink(state contract.LinkState) {

@@ -41,6 +41,7 @@ func simulatedMistakes() []mistake {
 		verdictMistakes, greenMistakes, forecastMistakes, serviceMistakes, failsafeMistakes, asyncMistakes,
 		screenMistakes, returnMistakes, endpointMistakes, foundOffMistakes, reportedUpMistakes,
 		unfencedMistakes, failbackMistakes, drainMistakes, drainProofMistakes, costMistakes, slotMistakes,
+		workMistakes,
 		powerOnMistakes, followerMistakes, cutOffMistakes, outdatedMistakes, differenceMistakes,
 	)
 }

@@ -64,6 +64,7 @@ type Server struct {
 	deposal
 	deadEnds
 	slotted
+	working
 	statistics
 	compared
 	delaying

@@ -18,6 +18,7 @@ type Timer struct {
 
 	trialEnds time.Duration // see [Timer.Unserved]
 	unserved  string
+	work      workState
 }
 
 // Obstacle is why a switchover to this node would be refused, or would put clients at risk.
@@ -45,7 +46,7 @@ func (t *Timer) Step(now time.Duration, self string, f Facts, obstacle func() Ob
 	case f.State.Resumed != t.resumed:
 		*t = Timer{running: t.running, since: t.since, steadyAt: t.steadyAt, resumed: f.State.Resumed}
 	case f.Holder == self:
-		t.failed, t.unserved = 0, ""
+		t.failed, t.unserved, t.work = 0, "", workState{}
 	case now-t.failedAt > memory:
 		t.failed = 0
 	}
@@ -85,11 +86,14 @@ func (t *Timer) Step(now time.Duration, self string, f Facts, obstacle func() Ob
 	if now >= p.At {
 		p.Why, p.Move = o.Why, o.Why == "" && !yields && brake == ""
 	}
-	return p
+	if failover { // it leaves a dead service, so it waits for no work
+		return p
+	}
+	return t.holdForWork(now, p)
 }
 
 // Reset begins the wait anew, as after any fault of this node.
-func (t *Timer) Reset() { t.running = false }
+func (t *Timer) Reset() { t.running, t.work.why = false, "" }
 
 // HealthChanged notes that this node has a fault, or that the number of its failing checks is new.
 func (t *Timer) HealthChanged(now time.Duration) { t.steadyAt = now }

@@ -29,6 +29,7 @@ type Drains struct {
 	// These count the checks, which come once a second: since a waiting client last asked, and those
 	// that found the node healthy or faulty after its command.
 	unasked, healthy, faulty int
+	work                     drainWork
 }
 
 const (
@@ -121,6 +122,7 @@ func (q *Drains) acquire(ctx context.Context, own arbiter.Drain, req api.DrainRe
 	}
 	if own.State == "" {
 		own.Operator, own.Reason = req.Operator, req.Reason
+		q.work = drainWork{}
 		if err := q.set(ctx, &own, arbiter.DrainWaiting); err != nil {
 			return a, err
 		}
@@ -139,6 +141,9 @@ func (q *Drains) acquire(ctx context.Context, own arbiter.Drain, req api.DrainRe
 			return a, err
 		}
 	}
+	if a.Why, a.AwaitsWork = q.whyAwaitsWork(ctx, s, req.Force), isAnyWorkAwaited(s); a.Why != "" {
+		return a, nil
+	}
 	if a.Why = whyNotSpared(snap, s, repeats); a.Why == "" && !own.State.Locked() {
 		a.Why = drain.Yields(s, req.Yield)
 	}
@@ -156,6 +161,9 @@ func (q *Drains) acquire(ctx context.Context, own arbiter.Drain, req api.DrainRe
 		a.Attempted = err != nil && slices.ContainsFunc(h.had, func(g api.Group) bool { return !switchesOver(g) })
 	}
 	if err == nil {
+		err = q.awaitWork(ctx, req.Force) // some may have begun meanwhile
+	}
+	if err == nil {
 		err = q.handOver(ctx, h)
 		a.Moves, a.Attempted = h.moves, err != nil
 	}
@@ -166,6 +174,9 @@ func (q *Drains) acquire(ctx context.Context, own arbiter.Drain, req api.DrainRe
 	if err == nil { // a hand-over can take minutes, in which another voter may have failed
 		err = q.confirm(ctx, drain.StopCost)
 		a.Attempted = err != nil && len(a.Moves) > 0
+	}
+	if err == nil {
+		err = q.awaitWork(ctx, req.Force) // last, because the command follows at once
 	}
 	if err = cmp.Or(err, context.Cause(ctx)); err != nil { // no command has run, so the lock goes back
 		before.Serial, a.Why = own.Serial, err.Error()
@@ -178,7 +189,7 @@ func (q *Drains) acquire(ctx context.Context, own arbiter.Drain, req api.DrainRe
 		q.Log.Warn("a soft reboot would not end the drain lock", "error", err)
 	}
 	err = q.set(ctx, &own, arbiter.DrainRunning)
-	a.Ready = err == nil
+	a.Ready, q.work = err == nil, drainWork{}
 	return a, err
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/solevip/solevip/daemon/internal/ledger"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/status"
+	"github.com/solevip/solevip/database/proof"
 )
 
 // Failbacks plans automatic switchovers to this node, from one snapshot.
@@ -94,9 +95,22 @@ func ownDoubt(snap *snapshot.Snapshot, group string) api.Problem {
 	return snap.Failures[self][group].First().On(group, self)
 }
 
+// checkWork fails with [WorkRuns] while a failback would cut off work.
+func (f Failback) checkWork(ctx context.Context, cutsWorkOff bool) error {
+	if f.failover || cutsWorkOff {
+		return nil
+	}
+	return f.moves.checkWork(ctx, func(group, _ string) proof.Step {
+		return proof.Step{Moves: group == f.group, To: f.move.to}
+	})
+}
+
 // Run requests the switchover, and waits for its end.
-func (f Failback) Run(ctx context.Context) (err error) {
+func (f Failback) Run(ctx context.Context, cutsWorkOff bool) (err error) {
 	q, p := f.moves, f.move
+	if err := f.checkWork(ctx, cutsWorkOff); err != nil {
+		return err
+	}
 	if !f.failover {
 		if err := q.refuseSlotLoss(ctx, f.group, p.to); err != nil { // one may be newer than the plan
 			return err
@@ -113,6 +127,9 @@ func (f Failback) Run(ctx context.Context) (err error) {
 			return errors.New(cmp.Or(p.warning.What, "the group has moved meanwhile"))
 		}
 		if err := p.refuseUnattended(f.group); err != nil && !f.failover {
+			return err
+		}
+		if err := f.checkWork(ctx, cutsWorkOff); err != nil { // the replacement has taken seconds
 			return err
 		}
 		p.failback = f.move.failback

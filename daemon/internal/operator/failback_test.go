@@ -38,7 +38,7 @@ func TestOnlyALogicalSlotKeepsAGroupOnFailingChecks(t *testing.T) {
 				t.Fatalf("%+v: the obstacle is %q", row, obstacle.Why)
 			}
 			if !row.waits {
-				if err := move.Run(t.Context()); len(loop.wanted) == 0 {
+				if err := move.Run(t.Context(), false); len(loop.wanted) == 0 {
 					t.Errorf("%+v: the move did not begin: %v", row, err)
 				}
 			}

@@ -43,6 +43,11 @@ type Loop interface {
 	// RequestCheck asks the group's members, with this node's beats, to check their servers at once.
 	// Their reports then quote the number that it returns, or a higher one.
 	RequestCheck(ctx context.Context, group string) (request uint64, err error)
+	// RequestJobs asks the group's members, with this node's beats, to list their servers' jobs. Their
+	// reports then quote the number that it returns, or a higher one.
+	RequestJobs(ctx context.Context, group string) (request uint64, err error)
+	// ReportDrainWait says with this node's beats which work its drain waits for. Zero ends that.
+	ReportDrainWait(ctx context.Context, wait api.AwaitedWork) error
 	// DismissClients asks the group's primary, with this node's beats, to stop waiting for the clients in
 	// an epoch. 0 ends the request.
 	DismissClients(ctx context.Context, group string, epoch uint64) error

@@ -52,7 +52,9 @@ func failbackStatus(cl *snapshot.Cluster, g *snapshot.Group, s *api.Group) *api.
 	case brake != "":
 		out.State = brake
 	case ranked && rank.Why != "":
-		out.Why = rank.Why
+		if out.Why = rank.Why; rank.Due != 0 && rank.Due <= f.Wall { // the delay has passed already
+			out.DelayMS = 0
+		}
 	case ranked && rank.Due != 0 && f.Outranks(to, f.Holder):
 		out.State, out.At, out.BackOff = api.FailbackScheduled, wallTime(rank.Due), f.BacksOff(to)
 	case ranked && f.Ranks[f.Holder].Priority >= rank.Priority:

@@ -56,7 +56,7 @@ func (m *Machine) collectFacts(now time.Duration) proof.Facts {
 		f.Doubts, f.Verification = m.verification.Doubts(), m.verification.Report(m.Verifies && !m.isDelayed())
 	}
 	f.DeadEnd, f.ClaimsRebuild = string(m.whyNeedsRebuild()), m.rebuild.claimed
-	f.Logins, f.Leaving = m.loginFacts(), m.In(Withdrawal)
+	f.Logins, f.Leaving, f.Jobs = m.loginFacts(), m.In(Withdrawal), new(m.jobs)
 	if !s.Up {
 		f.NotFound = arbiter.Brief(dbstate.FirstProblem(s.State, func(p dbstate.Problem) bool { return p.Code == problem.ServerNotFound }))
 		f.Runs = s.Process == dbstate.ProcessRuns

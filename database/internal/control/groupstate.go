@@ -35,6 +35,7 @@ func (e Recorded) apply(m *Machine, _ time.Duration) {
 	}
 	m.ledger = g
 	m.noteClientsOfPrimary()
+	m.noteJobRequests(was.JobRequests)
 	if g.Data.Primary != was.Data.Primary {
 		m.beginRejoin(was)
 	}

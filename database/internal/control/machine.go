@@ -28,6 +28,7 @@ import (
 
 	"github.com/solevip/solevip/database/clients"
 	"github.com/solevip/solevip/database/internal/verification"
+	"github.com/solevip/solevip/database/proof"
 )
 
 // CheckEvery is the interval between checks of the server, and CheckLimit how long one may take.
@@ -78,6 +79,7 @@ type Machine struct {
 	upkeep      Upkeep
 	replies     Replies
 	clients     clients.Return
+	jobs        proof.JobReport
 
 	followerWait FollowerWait
 	verification verification.State

@@ -52,7 +52,13 @@ func (h *Host) threads(ctx context.Context, c *Session) (all, clients []thread, 
 		return nil, nil, err
 	}
 	rows, err := c.Rows(ctx, "SHOW PROCESSLIST")
-	open, process := parseTransactions(status["status"]), h.Find()
+	all, clients = h.parseThreads(rows, parseTransactions(status["status"]))
+	return all, clients, err
+}
+
+// parseThreads takes the rows of the process list, and the open transactions by session.
+func (h *Host) parseThreads(rows []map[string]string, open map[string]transaction) (all, clients []thread) {
+	process := h.Find()
 	for _, r := range rows {
 		seconds, _ := strconv.Atoi(r["time"])
 		t := thread{r["id"], r["user"], r["host"], r["command"], r["state"], r["info"], time.Duration(seconds) * time.Second, open[r["id"]]}
@@ -67,7 +73,7 @@ func (h *Host) threads(ctx context.Context, c *Session) (all, clients []thread, 
 			clients = append(clients, t)
 		}
 	}
-	return all, clients, err
+	return all, clients
 }
 
 var (

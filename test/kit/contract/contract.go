@@ -33,6 +33,8 @@ type Member interface {
 	// BlockReplay keeps rows from being applied until ctx or the server ends. If the kind has a way
 	// to do that which Follow doesn't undo, it uses that way.
 	BlockReplay(ctx context.Context) error
+	// BeginDump has a client read as a dump tool does, until ctx ends.
+	BeginDump(ctx context.Context) error
 	// Route returns the address at which this member reaches a source. SetLink affects all of those.
 	Route(source dbstate.Peer) (dbstate.Peer, error)
 	SetLink(LinkState)

@@ -25,6 +25,7 @@ var Promises = []Promise{
 	{Name: "Promote can make commits wait for a replica", check: promoteWaits},
 	{Name: "a rehearsal passes on a healthy pair, and changes nothing", check: rehearsalIsHarmless},
 	{Name: "Census shows the replica as no client", check: censusExemptsReplicas},
+	{Name: "Jobs lists a dump while it runs, and nothing else", check: jobsAreFresh},
 	{Name: "a comparison finds a missing row, and nothing else", check: comparison},
 	{Name: "Signals reports a restart, and no ordinary work", check: signalsReportOnlyEvents},
 	{Name: "a switchover loses nothing", check: switchover},

@@ -8,7 +8,7 @@ import (
 	"fmt"
 )
 
-// SQLClient implements Connect, Rows and BlockReplay of a [Member] that speaks MySQL's dialect.
+// SQLClient implements Connect, Rows, BlockReplay and BeginDump of a [Member] that speaks MySQL's dialect.
 type SQLClient struct {
 	Connector driver.Connector // logs in as an ordinary user
 	Table     string           // has the primary key id
@@ -57,6 +57,11 @@ func (c SQLClient) BlockReplay(ctx context.Context) error {
 	}
 	context.AfterFunc(ctx, s.Close)
 	return s.Exec(ctx, "LOCK TABLES "+c.Table+" READ")
+}
+
+// BeginDump implements [Member].
+func (c SQLClient) BeginDump(ctx context.Context) error {
+	return Repeat(ctx, c.Connect, "SELECT /*!40001 SQL_NO_CACHE */ SLEEP(0.2)")
 }
 
 func (s sqlSession) Insert(ctx context.Context, row int) error {

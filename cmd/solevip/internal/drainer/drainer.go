@@ -34,7 +34,9 @@ type Drain struct {
 	Daemon           Daemon
 	Operator, Reason string
 	Timeout, Yield   time.Duration
-	Force            bool // the switchovers may lose replication slots
+	Force            bool // the switchovers may lose replication slots, and no work is waited for
+	// OutlastsWork says that Timeout doesn't count the time in which a drain waits for running work.
+	OutlastsWork bool
 	// Exclusive reports whether no other run on this node is under way; see [LocalLock].
 	Exclusive func() (bool, error)
 	Command   func() Outcome
@@ -104,6 +106,7 @@ func (d *Drain) acquire(ctx context.Context) (err error) {
 		return err
 	}
 	began, attempts, asked := time.Now(), 0, false
+	timeout, answeredAt := d.Timeout, began
 	defer func() {
 		if err != nil && asked {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastWords)
@@ -128,6 +131,10 @@ func (d *Drain) acquire(ctx context.Context) (err error) {
 		for _, m := range a.Moves {
 			d.say(fmt.Sprintf("%s: %s -> %s, epoch %d, up after %d ms", m.Group, m.From, m.To, m.Epoch, m.TookMS))
 		}
+		if a.AwaitsWork && d.OutlastsWork {
+			timeout += time.Since(answeredAt)
+		}
+		answeredAt = time.Now()
 		pause := pollInterval
 		if a.Attempted {
 			attempts, pause = attempts+1, attemptPause
@@ -141,11 +148,11 @@ func (d *Drain) acquire(ctx context.Context) (err error) {
 			return fmt.Errorf("the command was not run: %w", context.Cause(ctx))
 		case attempts == mostAttempts:
 			return notRun("the hand-over has failed " + fmt.Sprint(attempts) + " times: " + a.Why)
-		case time.Since(began) >= d.Timeout:
+		case time.Since(began) >= timeout:
 			return notRun(fmt.Sprintf("after %v, the cluster still can't spare this node: %s", d.Timeout, a.Why))
 		}
 		d.progress("waiting: " + a.Why)
-		if sleep.For(ctx, min(pause, d.Timeout-time.Since(began))); ctx.Err() != nil {
+		if sleep.For(ctx, min(pause, timeout-time.Since(began))); ctx.Err() != nil {
 			return fmt.Errorf("the command was not run: %w", context.Cause(ctx))
 		}
 	}

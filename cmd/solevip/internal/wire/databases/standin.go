@@ -94,6 +94,8 @@ func (u unreachable) Unfinished(context.Context) ([]database.Work, error) {
 	return nil, u.why
 }
 
+func (u unreachable) Jobs(context.Context) ([]dbstate.Job, error) { return nil, u.why }
+
 func (u unreachable) Rehearse(context.Context, []dbstate.Client) ([]dbstate.Finding, error) {
 	return nil, u.why
 }

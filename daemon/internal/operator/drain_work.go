@@ -1,0 +1,69 @@
+package operator
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/daemon/internal/workwait"
+	"github.com/solevip/solevip/database/proof"
+)
+
+// drainWork is a drain's wait for running work.
+type drainWork struct {
+	wait   workwait.Wait
+	isOver bool // the limit has passed, and the log says so
+}
+
+// awaitWork fails while this node's drain must wait for running work. That is any work on its own
+// servers, and on those to which it hands a primary over.
+func (q *Drains) awaitWork(ctx context.Context, force bool) error {
+	var err error
+	if !force {
+		err = q.checkWork(ctx, func(_, primary string) proof.Step {
+			return proof.Step{Moves: primary == q.Self, Stops: q.Self}
+		})
+	}
+	running, isRunning := errors.AsType[WorkRuns](err)
+	if err != nil && !isRunning {
+		return err
+	}
+	if isRunning {
+		cl, _, err := q.Loop.Group(ctx, running.Work[0].Group)
+		if err != nil {
+			return err
+		}
+		if left := q.work.wait.Extend(cl.Now); left > 0 {
+			awaited := api.NewAwaitedWork(running.Error(), time.Now().Add(left))
+			if err := q.Loop.ReportDrainWait(ctx, awaited); err != nil {
+				return err
+			}
+			return errors.New(awaited.Text())
+		}
+		if !q.work.isOver {
+			q.Log.Warn("the drain has waited for running work up to its limit, and goes on", "work", running.All())
+		}
+		q.work.isOver = true
+	}
+	return q.Loop.ReportDrainWait(ctx, api.AwaitedWork{})
+}
+
+// whyAwaitsWork says for which work a drain waits before it takes the lock, or "". While another node has
+// the lock, no server is asked.
+func (q *Drains) whyAwaitsWork(ctx context.Context, s api.Status, force bool) string {
+	if err := q.awaitWork(ctx, force || s.Drain != nil && s.Drain.Node != q.Self); err != nil {
+		return err.Error()
+	}
+	return ""
+}
+
+// isAnyWorkAwaited reports whether a drain of some node waits for work. The others wait behind it.
+func isAnyWorkAwaited(s api.Status) bool {
+	for _, n := range s.Nodes {
+		if n.DrainAwaits != nil {
+			return true
+		}
+	}
+	return false
+}
