@@ -235,10 +235,10 @@ func TestFaultyAnswersToTheLogin(t *testing.T) {
 		{"no authentication", bmc.OpenSessionResponse, 16, ErrCipher, verify.ErrAlgorithms},
 		{"no integrity", bmc.OpenSessionResponse, 24, ErrCipher, verify.ErrAlgorithms},
 		{"no encryption", bmc.OpenSessionResponse, 32, ErrCipher, verify.ErrAlgorithms},
-		{"another session is opened", bmc.OpenSessionResponse, 4, ErrCipher, verify.ErrOtherSession},
-		{"RAKP 2 of another session", bmc.RAKP2, 4, ErrCipher, verify.ErrOtherSession},
+		{"another session is opened", bmc.OpenSessionResponse, 4, ErrLogin, verify.ErrOtherSession},
+		{"RAKP 2 of another session", bmc.RAKP2, 4, ErrLogin, verify.ErrOtherSession},
 		{"RAKP 2 with a wrong code", bmc.RAKP2, 59, ErrAuth, verify.ErrLoginCode},
-		{"RAKP 4 of another session", bmc.RAKP4, 4, ErrCipher, verify.ErrOtherSession},
+		{"RAKP 4 of another session", bmc.RAKP4, 4, ErrLogin, verify.ErrOtherSession},
 		{"RAKP 4 with a wrong code", bmc.RAKP4, 19, ErrAuth, verify.ErrLoginCode},
 	} {
 		start(row.name, func(t *testing.T) {

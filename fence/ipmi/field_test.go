@@ -237,3 +237,16 @@ func TestBMCThatIsNeverAvailableProvesItsOwnPowerOff(t *testing.T) {
 		t.Errorf("a machine that is off already: %+v", res)
 	}
 }
+
+// The BMC refuses suite 17, and the proposal of suite 3 is lost.
+func TestASuiteThatWasNotRefusedIsNotBlamed(t *testing.T) {
+	t.Parallel()
+	address := relay(t, simulated(t).Addr(), func(toBMC bool, datagram []byte) bool {
+		algorithm, is := openSession(datagram)
+		return toBMC && is && algorithm != byte(types.AuthAlg_HMAC_SHA256)
+	})
+	_, err := device(t, Options{Address: address, Timeout: lossy}).Status(t.Context(), shot)
+	if !errors.Is(err, ErrUnreachable) || errors.Is(err, ErrCipher) {
+		t.Errorf("got %v", err)
+	}
+}

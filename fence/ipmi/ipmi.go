@@ -43,6 +43,8 @@ var (
 	ErrCipher      = problem.Mark(problem.FenceNoCipher, errors.New("the BMC accepts none of the cipher suites"))
 	ErrStarting    = fence.ErrBMCStarting
 	ErrFull        = problem.Mark(problem.FenceNoSession, errors.New("the BMC has no free session; other programs are using them all"))
+	// ErrLogin means that a login failed for another reason than its password or its cipher suite.
+	ErrLogin = problem.Mark(problem.FenceDeviceError, errors.New("the BMC's answers to the login are faulty"))
 	// ErrNotAuthentic means that answers came inside the session, and all of them failed its checks.
 	ErrNotAuthentic = errors.New("no authentic answer from the BMC")
 )

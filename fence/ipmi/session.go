@@ -56,7 +56,7 @@ func (d *Device) session(ctx context.Context, do func(*client.Client) error) err
 // socket of its own, so that a late answer to one isn't taken for an answer to the next.
 func (d *Device) login(ctx context.Context, do func(*client.Client) error) (opened bool, err error) {
 	order := d.order()
-	refusals, mute := refusals{}, 0
+	var refusals refusals
 	for i, suite := range order {
 		opened, err := d.try(ctx, suite, do)
 		if opened {
@@ -67,9 +67,8 @@ func (d *Device) login(ctx context.Context, do func(*client.Client) error) (open
 		ignored := says(err, opening) && (timedOut(err) || errors.Is(context.Cause(ctx), context.DeadlineExceeded))
 		if ignored { // some BMCs don't refuse a suite that they don't know: the next call begins with another one
 			d.first.Store(int32(order[(i+1)%len(order)]))
-			mute++
 		}
-		if ctx.Err() != nil || silent(err) && !ignored {
+		if ctx.Err() != nil || fence.NotSent(err) != nil || silent(err) && !ignored {
 			return false, err
 		}
 		refusals.add(suite, err)
@@ -82,7 +81,7 @@ func (d *Device) login(ctx context.Context, do func(*client.Client) error) (open
 			break
 		}
 	}
-	if mute == len(order) {
+	if refusals.ignored == len(order) {
 		return false, fmt.Errorf("%w at %s to a login, though it answers otherwise", ErrUnreachable, d.address)
 	}
 	if refusals.auth && d.privilege == types.PrivilegeLevelOperator {
@@ -96,6 +95,8 @@ func (d *Device) login(ctx context.Context, do func(*client.Client) error) (open
 type refusals struct {
 	texts      []string
 	auth, full bool
+	// How many suites the BMC has refused as such, and how many it has left unanswered.
+	refused, ignored int
 }
 
 func (r *refusals) add(suite types.CipherSuiteID, err error) {
@@ -108,6 +109,11 @@ func (r *refusals) add(suite types.CipherSuiteID, err error) {
 	r.texts = append(r.texts, fmt.Sprintf("suite %d: %s", suite, text))
 	r.auth = r.auth || says(err, loginRefusals) || errors.Is(err, verify.ErrLoginCode)
 	r.full = r.full || says(err, fullRefusals)
+	if silent(err) {
+		r.ignored++
+	} else if says(err, suiteRefusals) || errors.Is(err, verify.ErrAlgorithms) {
+		r.refused++
+	}
 }
 
 // kind is what the refusals come to. Whatever the other suites say: with one it got as far as the login.
@@ -117,8 +123,12 @@ func (r *refusals) kind() error {
 		return ErrAuth
 	case r.full:
 		return ErrFull
+	case r.refused == len(r.texts):
+		return ErrCipher
+	case r.ignored > 0: // that suite may be the one that works
+		return ErrUnreachable
 	}
-	return ErrCipher
+	return ErrLogin
 }
 
 // order is the suites, with the one to begin with in front.
@@ -171,6 +181,9 @@ func (d *Device) explain(ctx context.Context, err error) error {
 		return nil
 	case errors.Is(err, fence.ErrRevoked), ctx.Err() == nil && inOurWords(err):
 		return err
+	case fence.NotSent(err) != nil:
+		errno, _ := errors.AsType[syscall.Errno](err) // the library's text adds nothing
+		return fence.NotSent(fmt.Errorf("sending to %s: %w", d.address, errno))
 	case dropped != nil && timedOut(err) && errors.Is(err, verify.ErrLate):
 		return fmt.Errorf("%w at %s, only %w", ErrUnreachable, d.address, dropped.reason)
 	case dropped != nil && timedOut(err):
@@ -191,7 +204,8 @@ func (d *Device) explain(ctx context.Context, err error) error {
 }
 
 func inOurWords(err error) bool {
-	return slices.ContainsFunc([]error{ErrAuth, ErrUnreachable, ErrCipher, ErrStarting, ErrFull}, func(e error) bool { return errors.Is(err, e) })
+	ours := []error{ErrAuth, ErrUnreachable, ErrCipher, ErrLogin, ErrStarting, ErrFull}
+	return slices.ContainsFunc(ours, func(e error) bool { return errors.Is(err, e) })
 }
 
 // silent reports whether nobody answered.
@@ -227,6 +241,18 @@ var loginRefusals = append([]string{
 	types.NewRmcpStatusError(types.RmcpStatusCodeInvalidRole).Error(),
 	"SetSessionPrivilegeLevel",
 }, passwordRefusals...)
+
+// suiteRefusals are its texts for a cipher suite that the BMC doesn't have. Some BMCs call it an illegal
+// parameter.
+var suiteRefusals = []string{
+	types.NewRmcpStatusError(types.RmcpStatusCodeInvalidAuthAlg).Error(),
+	types.NewRmcpStatusError(types.RmcpStatusCodeInvalidIntegrityAlg).Error(),
+	types.NewRmcpStatusError(types.RmcpStatusCodeInvalidConfidentAlg).Error(),
+	types.NewRmcpStatusError(types.RmcpStatusCodeNoMatchingAuthPayload).Error(),
+	types.NewRmcpStatusError(types.RmcpStatusCodeNoMatchingIntegrityPayload).Error(),
+	types.NewRmcpStatusError(types.RmcpStatusCodeNoCipherSuiteMatch).Error(),
+	types.NewRmcpStatusError(types.RmcpStatusCodeIllegalParameter).Error(),
+}
 
 // fullRefusals are its texts for a BMC without a free session.
 var fullRefusals = []string{

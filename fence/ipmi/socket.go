@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/fence/ipmi/internal/verify"
 )
 
@@ -25,6 +26,7 @@ type socket struct {
 	deadline time.Time // of reads
 	session  verify.Session
 	dropped  error // why datagrams were dropped since the last one that counted
+	unsent   error // why the last datagram was not sent
 }
 
 // Dial is how the library takes it.
@@ -34,7 +36,11 @@ func (s *socket) Write(datagram []byte) (int, error) {
 	s.mu.Lock()
 	s.session.Sent(datagram)
 	s.mu.Unlock()
-	return s.Conn.Write(datagram)
+	n, err := s.Conn.Write(datagram)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.unsent = err
+	return n, err
 }
 
 // errLoginFailed isn't a timeout, so the library doesn't send the step again.
@@ -80,11 +86,17 @@ type droppedError struct{ err, reason error }
 func (e *droppedError) Error() string   { return e.err.Error() }
 func (e *droppedError) Unwrap() []error { return []error{e.err, e.reason} }
 
-// withReason adds to an error of the library why the last datagrams were dropped, if any were.
+// withReason adds to an error of the library why the last datagrams were dropped, if any were. It
+// also restores two causes that the library loses: a failed send during a login, and a short refusal.
 func (s *socket) withReason(err error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err == nil || s.dropped == nil {
+	switch {
+	case err != nil && fence.NotSent(s.unsent) != nil:
+		return s.unsent
+	case err != nil && s.session.Refusal() != nil:
+		return s.session.Refusal()
+	case err == nil || s.dropped == nil:
 		return err
 	}
 	return &droppedError{err, s.dropped}

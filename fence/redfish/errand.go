@@ -58,6 +58,8 @@ func (e *errand) explain(err error) error {
 		return problem.Mark(problem.FenceRequestRefused, err)
 	case isLost && errors.Is(err, web.ErrOldTLS):
 		return problem.Mark(problem.FenceNoCipher, fmt.Errorf("the BMC at %s: %w", e.address, lost.err))
+	case isLost && fence.NotSent(err) != nil:
+		return fence.NotSent(err)
 	case isLost:
 		if err := web.Untrusted(lost.err); err != nil {
 			return fmt.Errorf("%w: %w", ErrUntrusted, err)

@@ -265,6 +265,8 @@ func (d *Device) exchange(c *http.Client, req *http.Request) ([]byte, error) {
 func unanswered(err error) error {
 	code := problem.FenceNoAnswer
 	switch why := web.Untrusted(err); {
+	case fence.NotSent(err) != nil:
+		return fence.NotSent(err)
 	case why != nil:
 		code, err = problem.FenceUntrusted, fmt.Errorf("the device's certificate isn't trusted: %w", why)
 	case errors.Is(err, web.ErrOldTLS):

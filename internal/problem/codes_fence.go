@@ -17,6 +17,7 @@ const (
 	FenceRequestRefused Code = "fence-request-refused"
 	FenceStillOn        Code = "fence-still-on"
 	FenceUnclear        Code = "fence-answer-unclear"
+	FenceNotSent        Code = "fence-not-sent"
 	FenceNoAnswer       Code = "fence-no-answer"
 	FenceDeviceError    Code = "fence-device-error"
 	FenceNoResult       Code = "fence-no-result"

@@ -28,7 +28,8 @@ var fenceCodes = []fenceCode{
 	{FenceRequestRefused, "", "check the fence device's settings, and fencing.NODE in the configuration"},
 	{FenceStillOn, "the power is still on", "find out why the fence device does not cut the power, or raise fencing.NODE.verify_timeout if it is slow"},
 	{FenceUnclear, "the device reports an unknown power state", "check the fence device's reply to a power status query"},
-	{FenceNoAnswer, "no answer", "check the fence device's power, network and address"},
+	{FenceNotSent, "the fencing node can't send", "check the fencing node's firewall, and its route to the device"},
+	{FenceNoAnswer, "no answer", "check the fence device's power and address, and the firewalls on the way"},
 	{FenceDeviceError, "", "repair the fence device"},
 	{Other, "", "repair the fence device"}, // an older node's text that is not known here
 	{FenceNoResult, "", ""},

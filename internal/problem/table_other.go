@@ -15,7 +15,7 @@ var commandRows = sameRow(Row{Severity: Warning, Until: Rerun},
 var fenceRows = sameRow(Row{Severity: NoFailover, Until: DeviceCheck},
 	FenceCalledOff, FenceLoginRefused, FenceUntrusted, FenceNoCipher, FenceNoSession, FenceOtherMachine,
 	FenceFalseOff, FenceMayGuess, FenceStarting, FenceUnusable, FenceProgramFailed, FenceRequestRefused,
-	FenceStillOn, FenceUnclear, FenceNoAnswer, FenceDeviceError, FenceNoResult,
+	FenceStillOn, FenceUnclear, FenceNotSent, FenceNoAnswer, FenceDeviceError, FenceNoResult,
 )
 
 // stateRows are the steps of a group's ordinary life.

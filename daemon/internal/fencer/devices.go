@@ -149,7 +149,9 @@ func (d *Devices) Monitor(
 // mayRepeat reports whether no device can have refused a login in these checks. An agent that runs
 // out of time may have been retrying a wrong password.
 func mayRepeat(checks []fence.Health) bool {
-	harmless := []problem.Code{"", problem.FenceNoAnswer, problem.FenceStarting, problem.FenceUnusable}
+	harmless := []problem.Code{
+		"", problem.FenceNotSent, problem.FenceNoAnswer, problem.FenceStarting, problem.FenceUnusable,
+	}
 	return !slices.ContainsFunc(checks, func(h fence.Health) bool {
 		return !slices.Contains(harmless, h.Cause().Code) || errors.Is(h.Err, context.DeadlineExceeded)
 	})

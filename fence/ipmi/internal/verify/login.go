@@ -12,6 +12,9 @@ import (
 func (s *Session) loginAnswer(p packet) error {
 	switch {
 	case len(p.payload) > 1 && types.RmcpStatusCode(p.payload[1]) != types.RmcpStatusCodeNoErrors:
+		if p.kind == types.PayloadTypeRmcpOpenSessionResponse {
+			s.refusal = types.NewRmcpStatusError(types.RmcpStatusCode(p.payload[1]))
+		}
 		return nil // a refusal has no code to check, and ends the login
 	case p.kind == types.PayloadTypeRmcpOpenSessionResponse:
 		return s.opened(p.payload)

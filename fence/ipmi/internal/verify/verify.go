@@ -42,7 +42,11 @@ type Session struct {
 	sik      []byte // set by a sound RAKP 2
 	k1, k2   []byte // set by a sound RAKP 4
 	request  []byte // the last IPMI message inside the session; nil if it can't be read
+	refusal  error
 }
+
+// Refusal is the status with which the BMC has refused to open the session, or nil.
+func (s *Session) Refusal() error { return s.refusal }
 
 // Sent records a datagram to the BMC.
 func (s *Session) Sent(datagram []byte) {
