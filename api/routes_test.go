@@ -23,6 +23,7 @@ var released = map[string]string{
 	"Switchover":      `POST /v1/switchover {"group":""}`,
 	"OutOfService":    `POST /v1/standby {"node":"","on":false,"operator":""}`,
 	"Drain":           `POST /v1/drain {"step":"","operator":""}`,
+	"RunningWork":     `POST /v1/work {}`,
 	"FenceTest":       `POST /v1/fence/test {"node":"","operator":""}`,
 	"FenceOff":        `POST /v1/fence/off {"node":"","operator":"","reason":""}`,
 	"FenceUnfence":    `POST /v1/fence/unfence {"node":"","operator":""}`,
