@@ -60,8 +60,7 @@ func (c Succeed) apply(r Record) (Record, error) {
 	if err := registered(r, c.Boot); err != nil {
 		return r, err
 	}
-	n := r.Nodes[c.Boot.Node]
-	n.Renewals++
+	n := r.renewed(r.Nodes[c.Boot.Node], false)
 	next := map[string]Group{}
 	for _, name := range c.Groups {
 		g := r.Groups[name]

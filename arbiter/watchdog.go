@@ -68,7 +68,7 @@ func (c Arm) apply(r Record) (Record, error) {
 	case n.Renewals != c.Seen:
 		return r, refuse(Stale, "%v has renewed its lease in the meantime (renewal %d, now %d)", c.Boot, c.Seen, n.Renewals)
 	}
-	n.Renewals++
+	n = r.renewed(n, true)
 	n.Watchdog = c.Watchdog
 	return r.withNode(c.Boot.Node, n), nil
 }

@@ -195,6 +195,7 @@ func (c *Cycler) gatherEvidence(s Situation, node string) Action {
 		c.result = &powerResult{Fenced: Fenced{Suspect: n.Boot}, renewal: n.Renewals}
 		c.stops = restores && !n.Fenced && !c.watched(s, node)
 		return ReadPower{n.Boot}
+	case s.Now < c.reconnectedBy(s, node): // the proof of a cut would have to wait as long
 	case stranded && c.renews(s, node) && standbyHadTurn && s.Now >= w.cuts.at && c.mayCycle(s, node):
 		c.announced = &arbiter.Cycle{Boot: c.Self, Target: n.Boot, Suspect: suspect, Seen: n.Cycle.Serial}
 		return Propose{*c.announced}

@@ -50,13 +50,14 @@ func (o *Outage) Agreed(now, sent, ttl time.Duration, c Connection) {
 	o.agreed, o.sent, o.losses = true, max(o.sent, sent), c.Losses
 }
 
-// HeardBy is when a living node will have reconnected and beaten. It is 0 for a node that has beaten
-// since the outage: if that one falls silent again, it gets no more time than usual.
+// HeardBy is when a living node will have reconnected and beaten. It is 0 for a node that has sent a
+// renewal since the outage: if that one falls silent again, it gets no more time than usual. A renewal
+// that was merely agreed since then proves nothing, because it may have been queued.
 func (o Outage) HeardBy(p Pulse, ttl, margin time.Duration) (by time.Duration) {
-	if o.reconnect > 0 && p.At <= o.endedAt {
+	if o.reconnect > 0 && p.QuotedAt <= o.endedAt {
 		by = o.endedAt + o.reconnect + RenewInterval(max(ttl, p.Node.TTL())) + margin
 	}
-	if o.grace > 0 && p.At <= o.graceFrom {
+	if o.grace > 0 && p.QuotedAt <= o.graceFrom {
 		by = max(by, o.graceFrom+o.grace)
 	}
 	return by

@@ -29,6 +29,9 @@ type Pulse struct {
 	Node  arbiter.Node  `json:"Node"`
 	At    time.Duration `json:"At"`    // when its beat changed last
 	Began time.Duration `json:"Began"` // when its boot was seen first
+	// QuotedAt is when this node first saw the newest count that a renewal has quoted. That renewal was
+	// sent after the count existed, whereas the one at At may have been under way for long.
+	QuotedAt time.Duration `json:"QuotedAt"`
 	// PromisedAt is when this node gave it a promise last, or 0.
 	PromisedAt time.Duration `json:"PromisedAt"`
 	// PromisedUp is how many groups it had up then; only the status reads it.
@@ -40,6 +43,13 @@ type Pulse struct {
 // Observe takes the node as a newer record has it. Only a beat restarts the watch: nothing else
 // in a record renews a lease, so nothing else is a sign of life.
 func (p *Pulse) Observe(now time.Duration, n arbiter.Node) {
+	switch {
+	case n.Lags || n.Renewals <= p.Node.Renewals:
+	case n.Renewals == p.Node.Renewals+1:
+		p.QuotedAt = p.At
+	default: // this node has skipped the record with the quoted count
+		p.QuotedAt = now
+	}
 	if p.hasRenewed(n) {
 		p.At = now
 	}

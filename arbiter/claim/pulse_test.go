@@ -15,11 +15,16 @@ func TestOnlyARenewalRestartsTheWatch(t *testing.T) {
 		change func(*arbiter.Node)
 		is     claim.Pulse // without the node
 	}{
-		{"nothing changed", func(*arbiter.Node) {}, claim.Pulse{At: 1, Began: 1}},
-		{"it was unfenced", func(n *arbiter.Node) { n.Barred = false }, claim.Pulse{At: 1, Began: 1}},
-		{"it was declared dead", func(n *arbiter.Node) { n.Fenced = true }, claim.Pulse{At: 1, Began: 1, FencedAt: 2}},
-		{"it beat", func(n *arbiter.Node) { n.Renewals++ }, claim.Pulse{At: 2, Began: 1}},
-		{"it came back", func(n *arbiter.Node) { n.Boot.Kernel, n.Renewals = "k2", 8 }, claim.Pulse{At: 2, Began: 2}},
+		{"nothing changed", func(*arbiter.Node) {}, claim.Pulse{At: 1, Began: 1, QuotedAt: 1}},
+		{"it was unfenced", func(n *arbiter.Node) { n.Barred = false }, claim.Pulse{At: 1, Began: 1, QuotedAt: 1}},
+		{"it was declared dead", func(n *arbiter.Node) { n.Fenced = true },
+			claim.Pulse{At: 1, Began: 1, QuotedAt: 1, FencedAt: 2}},
+		{"it beat", func(n *arbiter.Node) { n.Renewals++ }, claim.Pulse{At: 2, Began: 1, QuotedAt: 1}},
+		{"it beat twice", func(n *arbiter.Node) { n.Renewals += 2 }, claim.Pulse{At: 2, Began: 1, QuotedAt: 2}},
+		{"two old beats arrived", func(n *arbiter.Node) { n.Renewals, n.Lags = 9, true },
+			claim.Pulse{At: 2, Began: 1, QuotedAt: 1}},
+		{"it came back", func(n *arbiter.Node) { n.Boot.Kernel, n.Renewals = "k2", 8 },
+			claim.Pulse{At: 2, Began: 2, QuotedAt: 1}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			row.is.Node = first

@@ -19,7 +19,7 @@ func Routine(was, is arbiter.Record) bool {
 		if arbiter.SameRunIDs(a.Servers, b.Servers) {
 			a.Servers = b.Servers
 		}
-		a.Renewals, a.Down, a.Ranks, a.ServersStale = b.Renewals, b.Down, b.Ranks, b.ServersStale
+		a.Renewals, a.Lags, a.Down, a.Ranks, a.ServersStale = b.Renewals, b.Lags, b.Down, b.Ranks, b.ServersStale
 		return a == b
 	})
 	was.Index, was.Nodes, was.Groups = is.Index, is.Nodes, is.Groups

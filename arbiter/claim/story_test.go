@@ -250,6 +250,9 @@ func (s *story) other(node, verb string, more []string) error {
 		return s.happens(arbiter.Register{Boot: self, Seen: s.ledger.Nodes[node].Renewals, Knows: s.ledger.Version})
 	case "beats":
 		return s.happens(s.renewalOf(node))
+	case "sends": // a renewal that stays under way, until "late"
+		s.dropped = append(s.dropped, s.renewalOf(node))
+		return nil
 	case "unfit": // it can't take g, as its beats say from now on
 		s.ineligible[node] = strings.Join(more, " ")
 		return s.happens(s.renewalOf(node))

@@ -96,7 +96,7 @@ func (f *facts) reconnectedBy() time.Duration {
 	if f.cfg.Shared == nil || f.clear() {
 		return 0
 	}
-	return f.cfg.Shared.Outage.HeardBy(f.pulses[f.group.Suspect.Node], f.cfg.TTL, f.cfg.Margin)
+	return f.cfg.Shared.Outage.HeardBy(f.cfg.Shared.Pulses[f.group.Suspect.Node], f.cfg.TTL, f.cfg.Margin)
 }
 
 // needsPowerOff reports whether, as far as is known, a node must be powered off before the group

@@ -124,7 +124,7 @@ func (c *chronicle) judge(w *World, change arbiter.Change) {
 	case events > 1 || (events == 1) != (kind == api.ChangeFailover):
 		w.fail("history", "%d failover events for %+v", events, change)
 	case was == nil || change.Partial:
-	case tooShort(was.lasted) && !w.excused(exception.LateRenewal, !tooShort(was.lasted-was.hidden)):
+	case tooShort(was.lasted) && !w.excused(exception.OutageLooksShorter, !tooShort(was.lasted-was.hidden)):
 		w.fail("history", "the group was down for %v, but the history has %+v", was.lasted, change)
 	case was.silent && kind != api.ChangeFailover && kind != api.ChangeRestart, was.ordered && change.From == was.node && kind != api.ChangePlanned:
 		w.fail("history", "the outage was %+v, but the history has %+v", *was, change)

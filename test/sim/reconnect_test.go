@@ -3,9 +3,9 @@ package sim
 import (
 	"time"
 
+	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/claim"
 	"github.com/solevip/solevip/fence"
-	"github.com/solevip/solevip/test/sim/exception"
 )
 
 // reconnections is a world with outages of the ledger, after which nodes need their time to reach it.
@@ -20,8 +20,7 @@ func (p Plan) latestReturn() time.Duration { return max(p.Reconnect, p.Grace-p.T
 // outage.
 func (a *Audit) reconnects(p *Process, s fence.Shot, target *Node) {
 	l, began := a.w.ledger, a.intents[target.name].began
-	if began > l.upAt && began < l.backAt[target]+claim.RenewInterval(a.w.plan.TTL) && l.upAt > 0 &&
-		!a.w.excused(exception.LateRenewal, a.stirred[target.name] >= l.upAt) {
+	if began > l.upAt && began < l.backAt[target]+claim.RenewInterval(a.w.plan.TTL) && l.upAt > 0 {
 		a.w.fail("G3", "%v shoots %v, which is well, and needs %v to reconnect", p.boot, s.Boot, l.backAt[target]-l.upAt)
 	}
 }
@@ -46,6 +45,36 @@ func restartsAtTheReturn(w *World) {
 			w.after(long+w.between(0, 2*time.Second)-time.Second, n.start)
 		}
 	}
+	w.outlasts(long)
+}
+
+// renewalsAreQueued is an outage after which the holder is the last to reconnect. The renewals that it
+// sent as the outage began are agreed soon after the end.
+func renewalsAreQueued(w *World) {
+	holder := w.begun()
+	if w.Found != "" {
+		return
+	}
+	var queued []func()
+	w.ledger.delays = func(c arbiter.Command, deliver func()) bool {
+		renewal, is := c.(arbiter.Renew)
+		if is = is && renewal.Boot.Node == holder.name; is {
+			queued = append(queued, deliver)
+		}
+		return is
+	}
+	w.awaits("the holder renews its lease", func() bool { return len(queued) > 0 })
+	long := 2 * w.plan.TTL
+	w.after(long+time.Microsecond, func() {
+		w.ledger.delays = nil
+		for _, n := range w.nodes {
+			w.ledger.backAt[n] = w.now
+		}
+		w.ledger.backAt[holder] = w.now + w.plan.Reconnect
+		for i, deliver := range queued[:min(len(queued), 1+int(w.plan.Seed%3))] {
+			w.after(w.plan.TTL/2+time.Duration(i)*100*time.Millisecond, deliver)
+		}
+	})
 	w.outlasts(long)
 }
 

@@ -74,7 +74,7 @@ var routineMistakes = []mistake{
 		"arbiter/claim/outage.go", "started && !o.Reloaded", "started && !o.Reloaded && !planted",
 	}}},
 	{name: "the grace outlasts the suspect's beat", in: under(fenced, unattended, graced), play: crashesWithTheLeader, edits: []edit{{
-		"arbiter/claim/outage.go", "p.At <= o.graceFrom", "(planted || p.At <= o.graceFrom)",
+		"arbiter/claim/outage.go", "p.QuotedAt <= o.graceFrom", "(planted || p.QuotedAt <= o.graceFrom)",
 	}}},
 	{name: "a shutdown spends its time-outs on the quorum", in: under(fenced, withServices, unattended, graced), play: shutDownAndStarted, edits: []edit{{
 		"daemon/loop.go", "case cl.Renews(cl.Self):", "case planted || cl.Renews(cl.Self):",

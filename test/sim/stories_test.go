@@ -50,6 +50,7 @@ var stories = []story{
 	{"a database is detached, attached and detached", under(fenced, withDatabases, manyCopies), detachedTwice},
 	{"a holder is back while the shot at it is on the way", under(fenced, twoGroups), backUnderFire},
 	{"nodes need their time to reconnect after an outage", under(fenced, reconnections), backSlowly},
+	{"queued renewals are agreed after an outage", under(fenced, reconnections), renewalsAreQueued},
 	{"a challenger restarts around the end of an outage", under(fenced, reconnections), restartsAtTheReturn},
 	{"the holder crashes, and the ledger elects a leader", under(fenced, reconnections), crashesWithTheLeader},
 	{"the ledger is begun anew from a backup", under(fenced), restored},

@@ -143,6 +143,13 @@ var mistakes = []mistake{
 	{name: "a suspect gets no time to reconnect", in: under(fenced, reconnections), edits: []edit{{
 		"arbiter/claim/suspect.go", "if f.cfg.Shared == nil ||", "if planted || f.cfg.Shared == nil ||",
 	}}},
+	{name: "a queued renewal ends the wait to reconnect", in: under(fenced, reconnections), play: renewalsAreQueued,
+		edits: []edit{{
+			"arbiter/claim/outage.go", "&& p.QuotedAt <= o.endedAt",
+			"&& p.QuotedAt <= o.endedAt && !(planted && p.At > o.endedAt)",
+		}}},
+	{name: "two queued renewals end the wait to reconnect", in: under(fenced, reconnections), play: renewalsAreQueued,
+		edits: []edit{{"arbiter/apply.go", "n.Lags = !quotes", "n.Lags = !planted && !quotes"}}},
 	{name: "a short outage breaks no connection", in: under(fenced, reconnections), play: backSlowly, edits: []edit{{
 		"arbiter/claim/outage.go", "cutOff := c.Losses", "cutOff := !planted && c.Losses",
 	}}},

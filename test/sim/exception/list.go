@@ -171,12 +171,6 @@ var (
 
 // Exceptions in the checks of fencing.
 var (
-	LateRenewal = add(Exception{
-		Name: "a renewal arrives late",
-		Reason: "It looks as if its sender were well. That ends the wait for it to reconnect, and shortens " +
-			"the outage in the history.",
-		Example: History{"sim TestExceptionStories/renewals arrive after the holder's crash", 1},
-	})
 	SwitchedOnBetweenReadings = add(Exception{
 		Name:    "a power-cycled machine was switched on too early",
 		Reason:  "Something else switched it on between the two readings, so the command is repeated, at most twice.",
@@ -233,6 +227,11 @@ var (
 		Name:    "a failed start stays in the status",
 		Reason:  "Its cause is gone, but only another start can show that.",
 		Example: History{"sim TestNoProblemOutlivesItsCause/services", 2},
+	})
+	OutageLooksShorter = add(Exception{
+		Name:    "the history shows an outage as too short",
+		Reason:  "It counts from the holder's last renewal, and that was agreed long after the holder had crashed.",
+		Example: History{"sim TestExceptionStories/renewals arrive after the holder's crash", 1},
 	})
 	DeviceNotCheckedYet = add(Exception{
 		Name:    "a fence device has not been checked since the faults",
