@@ -1,6 +1,6 @@
 package arbiter
 
-// Seat is one vote in the ledger, as one node reaches it. Only forecasts read it, and no safety rule.
+// Seat is one vote in the ledger, as one node reaches it. No safety rule depends on it.
 type Seat struct {
 	Name    string // of the voter, the etcd member or the arbiter
 	Node    string // the node of this cluster on whose machine it runs; "" for none

@@ -40,9 +40,12 @@ func (s *stepper) perform(now time.Duration, g *group, a claim.Action) {
 			s.step(now, g, p)
 		})
 	case claim.Fence:
-		g.tasks.stopFence = s.fencer.Fence(a, g.machine.MayFence, func(now time.Duration, e claim.Event) { s.step(now, g, e) })
+		done := func(now time.Duration, e claim.Event) { s.step(now, g, e) }
+		g.tasks.fence = s.fencer.Fence(a, g.machine.MayFence, done)
+	case claim.EndCommands:
+		g.tasks.fence.EndCommands(fmt.Errorf("the lease for epoch %d has ended", g.last.Group.Epoch))
 	case claim.CallOff:
-		g.tasks.stopFence(fmt.Errorf("fencing for epoch %d is no longer needed or allowed", g.last.Group.Epoch))
+		g.tasks.fence.Stop(fmt.Errorf("fencing for epoch %d is no longer needed or allowed", g.last.Group.Epoch))
 	case claim.Promote:
 		s.promote(now, g, a)
 	case claim.Cancel:

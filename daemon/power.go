@@ -71,6 +71,16 @@ func (pc *powerControl) situation(now time.Duration) claim.Situation {
 	s := claim.Situation{
 		Now: now, Record: cl.Record, Pulses: cl.Pulses, Outage: cl.Outage, Voters: cl.Health.Voters,
 		Ending: pc.reload.ending() || len(pc.fencer.Orders()) > 0, Ordered: pc.fencer.Ordered(),
+		Seats: pc.proposer.ledger.Shared().Seats,
+	}
+	for _, f := range cl.Record.Fences {
+		switch g := pc.groups.byName[f.Group]; {
+		case g == nil || f.State != arbiter.FenceOpen || f.By != cl.Boot:
+		case g.machine.HasProof(f.Target):
+			s.Verified = append(s.Verified, f.Target)
+		case g.machine.View().Fencing:
+			s.Fencing = append(s.Fencing, f.Target.Node)
+		}
 	}
 	for _, g := range pc.groups.all { // the ledger doesn't show who holds these
 		if !g.protected() && g.machine.View().Role != claim.Holder {

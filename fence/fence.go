@@ -84,6 +84,7 @@ type Shot struct {
 	Test   bool   // an operator's fence test, for which a device may take longer to find a [Warning]
 
 	guard       func() error
+	limitRight  func(context.Context) (context.Context, context.CancelFunc) // see [Shot.WithRight]
 	journal     func(context.Context, DeviceSet) error
 	switches    bool // it is for a power command, and not for a check
 	failover    failover

@@ -235,6 +235,7 @@ func (r *runner) shoot(ctx context.Context, l level) (doubt, err error) {
 		case err == nil:
 		case errors.Is(err, ErrRevoked), ctx.Err() != nil, trustsAck(d.Device):
 			return nil, err
+		case errors.Is(err, errInterrupted): // the device has not failed, so it gets its time to obey
 		default:
 			doubt = errors.Join(doubt, err)
 		}
@@ -365,7 +366,7 @@ func (r *runner) command(ctx context.Context, l level, d *lane, a Action, do fun
 		err = r.record(ctx, l)
 	}
 	if err == nil {
-		err = d.order(ctx, r.shot, do)
+		err = r.order(ctx, d, do)
 	}
 	if !errors.Is(err, ErrRevoked) {
 		r.noteCommand(d, a, err)

@@ -89,12 +89,18 @@ type Situation struct {
 	Outage Outage
 	// Voters are the nodes that make up the ledger's quorum; none where it is kept elsewhere.
 	Voters []string
+	// Seats are the ledger's votes, also of an etcd on the nodes' machines.
+	Seats []arbiter.Seat
 	// Spare names nodes that must not be cut for a reason that the ledger doesn't show.
 	Spare []string
 	// Ending says that this process is about to end, and begins nothing new.
 	Ending bool
 	// Ordered names the nodes that this process is switching off for an operator.
 	Ordered []string
+	// Fencing names the nodes that this process is fencing for a group.
+	Fencing []string
+	// Verified are the boots that it has then read off twice, while the ledger lacks that proof.
+	Verified []arbiter.Boot
 }
 
 // ReadPower reads whether a silent node's power is off, and commands nothing. [Fenced] answers it.

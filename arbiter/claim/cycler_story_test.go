@@ -16,7 +16,8 @@ type cyclerStage struct {
 	*claim.Cycler
 	pulses claim.Pulses
 	voters []string
-	asked  claim.Action // of a device, and not answered
+	proofs []arbiter.Boot // that this process has, and the ledger lacks
+	asked  claim.Action   // of a device, and not answered
 	said   string
 	mute   bool   // the ledger has no quorum
 	late   string // the node of which a beat is agreed right before the next proposal
@@ -26,7 +27,8 @@ type cyclerStage struct {
 // as a new process does. "tick N BEATING..." lets so many seconds pass in which these nodes beat.
 // "device WORD" answers it: off, off-already, not-off, no-answer, on, on-already, not-on.
 // "quorum lost" leaves proposals without an answer, until "quorum back". "overtaken NODE" has a
-// beat of that node agreed right before the next proposal.
+// beat of that node agreed right before the next proposal. "verified" is that this process has read
+// the suspect off twice.
 func (s *story) aboutCycles(w []string) error {
 	switch w[0] {
 	case "cycler":
@@ -38,6 +40,8 @@ func (s *story) aboutCycles(w []string) error {
 		s.cycler.mute = w[1] == "lost"
 	case "standby", "online":
 		return s.commit(arbiter.OutOfService{Node: "b", Target: w[1], On: w[0] == "standby", Operator: "ann", Reason: "firmware"})
+	case "verified":
+		s.cycler.proofs = []arbiter.Boot{s.ledger.Groups["g"].Suspect}
 	case "overtaken":
 		s.cycler.late = w[1]
 	case "tick":
@@ -108,7 +112,10 @@ func (s *story) cycle() {
 	c := s.cycler
 	for goOn := true; goOn; {
 		c.pulses.Observe(s.now, s.ledger)
-		a := c.Next(claim.Situation{Now: s.now, Record: s.ledger, Pulses: c.pulses, Outage: s.link.outage(), Voters: c.voters})
+		a := c.Next(claim.Situation{
+			Now: s.now, Record: s.ledger, Pulses: c.pulses, Outage: s.link.outage(), Voters: c.voters,
+			Seats: s.link.seats(), Verified: c.proofs,
+		})
 		if a == nil {
 			break
 		}

@@ -136,14 +136,15 @@ func (Unbound) event()       {}
 func (GivenBack) event()     {}
 func (Ticked) event()        {}
 
-// Action is something to do. Every action but [Announce], [Farewell], [CallOff] and [Cancel] is
-// answered by an event when it is done.
+// Action is something to do. Every action but [Announce], [Farewell], [CallOff], [EndCommands] and
+// [Cancel] is answered by an event when it is done.
 type Action interface{ action() }
 
 // Propose a command to the ledger.
 type Propose struct{ Command arbiter.Command }
 
-// Fence the suspect: prove that its power is off. The right to shoot ends with [CallOff].
+// Fence the suspect: prove that its power is off. The right to shoot ends with [CallOff] or
+// [EndCommands].
 type Fence struct {
 	Group   string
 	Suspect arbiter.Boot
@@ -156,6 +157,12 @@ type Fence struct {
 
 // CallOff ends a fence that is under way: the right to shoot is gone.
 type CallOff struct{}
+
+// EndCommands ends the right to shoot, but lets the fence go on reading the power.
+type EndCommands struct{}
+
+func (EndCommands) action()        {}
+func (EndCommands) String() string { return "end the fence's commands, and go on reading" }
 
 // Promote starts what must run before the addresses are up: the items above them, the database and
 // the promote hook.

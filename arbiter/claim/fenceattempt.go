@@ -15,6 +15,7 @@ import (
 type fenceAttempt struct {
 	running   bool          // a fence is under way here
 	calledOff bool          // that fence was called off
+	onlyReads bool          // that fence has lost the right to send commands
 	ifOff     bool          // see [Fence.IfOff]
 	target    arbiter.Boot  // of the newest attempt
 	commanded arbiter.Boot  // the last suspect whose device got a command
@@ -69,6 +70,8 @@ func (p *fenceAttempt) next(now time.Duration, known *facts, owns, free bool) (A
 			becausef(problem.ReasonAwaitingLedger, "fencing %s failed, so its synchronous standby takes over without a power-off", suspect.Node)
 	case mayDetach && p.hasFailed(known) && now >= detached:
 		return nil, awaitingLedger
+	case known.sparesVoter().given():
+		return nil, known.sparesVoter()
 	case now < p.retryAt:
 		return nil, becausef(problem.NotProvedOff, "fencing %s failed (%s); trying again", suspect.Node, p.failure).ifOff(suspect.Node)
 	case open && known.elsewhere(other, now):
@@ -91,7 +94,7 @@ func (p *fenceAttempt) next(now time.Duration, known *facts, owns, free bool) (A
 
 // ended takes what came of a fence.
 func (p *fenceAttempt) ended(now time.Duration, e Fenced) {
-	p.running, p.calledOff, p.proof = false, false, &e
+	p.running, p.calledOff, p.onlyReads, p.proof = false, false, false, &e
 	if e.Commanded {
 		p.commanded = e.Suspect
 	}

@@ -310,9 +310,12 @@ func (m *Machine) proposed(now time.Duration, e Proposed) []Action {
 
 func (m *Machine) afterFence(now time.Duration, e Fenced) {
 	if m.fenceAttempt.ifOff && !e.Off { // this is no failure: the real attempt follows after the wait
-		m.fenceAttempt.running, m.fenceAttempt.calledOff = false, false
+		m.fenceAttempt.running, m.fenceAttempt.calledOff, m.fenceAttempt.onlyReads = false, false, false
 		m.cfg.Shared.refuteOff(e.Suspect.Node)
 		return
+	}
+	if m.fenceAttempt.onlyReads && e.Commanded && !e.Off {
+		m.cfg.Shared.noteVainCut(e.Suspect)
 	}
 	m.fenceAttempt.noteMiss(now, &m.facts, e)
 	m.fenceAttempt.ended(now, e)

@@ -1,8 +1,10 @@
 package claim_test
 
 import (
+	"strings"
 	"time"
 
+	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/claim"
 )
 
@@ -15,7 +17,8 @@ type linkStage struct {
 // aboutOutages are the verbs of stories in which nodes need time to reach the ledger. "reconnect 9s"
 // comes first, and is what the backend says. "cut-off" is that it reached none of its servers.
 // "reconnect-grace 30s" is the configuration's key. "reloaded" comes before the first beat.
-// "reads-off a" is a report of that node's fence device.
+// "reads-off a" is a report of that node's fence device. "seats a b -c" are the voters, of which c
+// doesn't answer.
 func (s *story) aboutOutages(w []string) (err error) {
 	switch w[0] {
 	case "reconnect":
@@ -27,6 +30,12 @@ func (s *story) aboutOutages(w []string) (err error) {
 		s.link.shared.Outage.Reloaded = true
 	case "reads-off":
 		s.link.shared.NoteOff(w[1], s.link.shared.Pulses[w[1]].Node.Renewals)
+	case "seats":
+		s.link.shared.Seats = nil
+		for _, word := range w[1:] {
+			node, gone := strings.CutPrefix(word, "-")
+			s.link.shared.Seats = append(s.link.shared.Seats, arbiter.Seat{Name: node, Node: node, Reached: !gone})
+		}
 	case "cut-off":
 		s.link.Losses++
 	default:
@@ -68,4 +77,11 @@ func (l *linkStage) outage() claim.Outage {
 		return claim.Outage{}
 	}
 	return l.shared.Outage
+}
+
+func (l *linkStage) seats() []arbiter.Seat {
+	if l == nil {
+		return nil
+	}
+	return l.shared.Seats
 }

@@ -94,18 +94,18 @@ func (c *Cycler) MayRestore(s Situation, node string) bool { return c.track(s, n
 // fenceNeedsOff reports whether a node that is running works on a fence of another node, or is about to.
 func (c *Cycler) fenceNeedsOff(s Situation, node string) bool {
 	r := s.Record
-	if slices.Contains(s.Ordered, node) {
+	if slices.Contains(s.Ordered, node) || slices.Contains(s.Fencing, node) {
 		return true
 	}
 	f, open := r.OpenFence(node)
 	// This node's own order or power cycle may stay open until the power is back.
-	own := f.By == c.Self && f.Group == ""
-	if open && !own && r.Current(f.By) && !c.silent(s, f.By.Node) {
+	own, proved := f.By == c.Self && f.Group == "", c.keepsProof(s, node)
+	if open && !own && !proved && r.Current(f.By) && !c.silent(s, f.By.Node) {
 		return true
 	}
 	for _, g := range r.Groups { // a takeover that has no proof yet would cut the power again
 		takesOver := g.Suspect.Node == node && !g.Holder.IsZero() && g.Holder.Node != node
-		if takesOver && !c.silent(s, g.Holder.Node) {
+		if takesOver && !(proved && g.Suspect == f.Target) && !c.silent(s, g.Holder.Node) {
 			return true
 		}
 	}
@@ -122,6 +122,8 @@ func (c *Cycler) isDue(s Situation, node string, w *powerWatch) bool {
 		return false
 	case owed.StaysOff(r.Nodes[node]):
 		return !r.Suspects(node) && !failedOver(r, owed.Cut)
+	case c.hurries(s, node):
+		return true
 	case open && f.Group != "": // its node may return with the proof
 		return waited >= FailoverWait
 	case owed.Cut.Then != arbiter.ThenOn, !owed.Cut.Confirmed && !r.Suspects(node):
@@ -170,8 +172,8 @@ func (c *Cycler) restore(s Situation, node string) Action {
 	case !w.allowed.running || s.Now < w.retry.at || c.needsProof(s, node):
 		return nil
 	}
-	watched := c.watched(s, node)
-	w.attempt = &powerOn{RestorePower{Target: n.Boot, Cut: cut}, w.owed, watched || cut.Confirmed || n.Fenced}
+	watched, proved := c.watched(s, node), n.Fenced || c.keepsProof(s, node)
+	w.attempt = &powerOn{RestorePower{Target: n.Boot, Cut: cut}, w.owed, watched || cut.Confirmed || proved}
 	if !cut.IsZero() { // an earlier power-on may have come before the power-off took effect
 		w.attempt.Target, w.attempt.Force = cut.Target, !w.forced || watched
 	}
@@ -189,7 +191,7 @@ func (c *Cycler) needsProof(s Situation, node string) bool {
 		return true
 	case c.result != nil && c.result.Suspect.Node == node, abandons && !c.stuck(s, node):
 		return true
-	case !s.Record.Suspects(node):
+	case !s.Record.Suspects(node), c.keepsProof(s, node):
 		return false
 	case c.readable(s, node) && w.reads.count == 0 && !s.Record.Outdated():
 		return true

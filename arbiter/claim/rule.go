@@ -34,7 +34,10 @@ func (m *Machine) decide(now time.Duration) (Action, reason) {
 	case m.service == promoting && (!may || m.leaves()) && !m.cancelled:
 		m.cancelled = true
 		return Cancel{}, because(problem.ReasonStopping, "cancelling the promotion: "+m.whyLost(now))
-	case m.fenceAttempt.running && !m.MayFence(now) && !m.fenceAttempt.calledOff:
+	case m.fenceAttempt.running && !m.MayFence(now) && m.mayOnlyRead() && !m.fenceAttempt.onlyReads:
+		m.fenceAttempt.onlyReads = true
+		return EndCommands{}, because(problem.ReasonFencing, "fencing "+m.group.Suspect.Node)
+	case m.fenceAttempt.running && !m.MayFence(now) && !m.mayOnlyRead() && !m.fenceAttempt.calledOff:
 		m.fenceAttempt.calledOff = true
 		return CallOff{}, because(problem.ReasonStopping, "this node may no longer fence: "+m.whyLost(now))
 

@@ -15,10 +15,13 @@ type Shared struct {
 	Pulses Pulses
 	// Outage is the caller's, too. It reports every proposal that was agreed.
 	Outage Outage
+	// Seats are the ledger's votes, as the caller last knew them.
+	Seats []arbiter.Seat
 
 	quoted map[string]quotedRenewal // by holder
 
 	offReports map[string]offReport // by node
+	vainCuts   map[arbiter.Boot]int // see [maxVainCuts]
 
 	indexed    arbiter.Record      // the fields below describe its groups
 	byIP       map[string][]string // the groups that have an IP, on any link

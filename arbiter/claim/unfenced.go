@@ -43,7 +43,7 @@ type miss struct {
 }
 
 func (p *fenceAttempt) noteMiss(now time.Duration, known *facts, e Fenced) {
-	if e.Off || p.calledOff {
+	if e.Off || p.onlyReads || p.calledOff {
 		return
 	}
 	if p.lastMiss = (miss{e.Suspect, now}); known.cfg.Shared != nil {

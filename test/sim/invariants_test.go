@@ -30,6 +30,7 @@ type Audit struct {
 	words      map[string]bool          // by group: an operator's word counts
 	barred     map[string]bool          // nodes that wait to be unfenced
 	offs       map[reading]offReadings
+	vainCuts   map[reading]int
 	lies       map[reading]bool     // what fencers were told last is not true
 	lied       map[machineBoot]bool // boots that a lie which was believed is about
 	cycled     map[arbiter.Boot]int // by former boot: how often a running machine was cut for it
@@ -94,7 +95,8 @@ func newAudit(w *World) *Audit {
 		barred: map[string]bool{},
 		cycled: map[arbiter.Boot]int{}, owed: map[string]owedPower{},
 		met: map[situation]int{}, stopped: map[string]*stoppedItem{}, tenancies: map[arbiter.Boot]*tenancy{},
-		offs: map[reading]offReadings{}, lies: map[reading]bool{}, lied: map[machineBoot]bool{},
+		vainCuts: map[reading]int{},
+		offs:     map[reading]offReadings{}, lies: map[reading]bool{}, lied: map[machineBoot]bool{},
 		heard: map[*Process]bool{}, accused: map[lease]time.Duration{},
 	}
 }

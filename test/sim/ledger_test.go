@@ -22,6 +22,10 @@ type Ledger struct {
 	apply  func(arbiter.Record, arbiter.Command) (arbiter.Record, error)
 	down   bool // no quorum: nothing arrives
 
+	failed   bool // a fault has taken the quorum away
+	outvoted bool // most voters are down
+	seats    atomic.Pointer[[]arbiter.Seat]
+
 	// delays lets a story keep a command, and deliver it later. Its sender gets no answer.
 	delays func(c arbiter.Command, deliver func()) bool
 
@@ -163,6 +167,7 @@ func (l *Ledger) push(to *Node) {
 
 // setDown takes the quorum away, or gives it back.
 func (l *Ledger) setDown(down bool) {
+	l.failed, down = down, down || l.outvoted
 	switch w := l.w; {
 	case down && !l.down:
 		l.downAt = w.now
@@ -301,13 +306,17 @@ func (l *line) Watch(ctx context.Context) <-chan arbiter.Record {
 }
 
 func (l *line) Status() daemon.LedgerStatus {
-	if !l.p.n.quorum.Load() {
-		return daemon.LedgerStatus{Problems: []problem.Problem{{Code: problem.NoQuorum, What: "no leader is known"}}, Voters: l.p.n.w.voters()}
-	}
 	w := l.p.n.w
 	s := daemon.LedgerStatus{Leader: "arb", Quorum: true, Seats: w.seats(l.p.n)}
 	if !w.ledger.elsewhere.Load() {
 		s.Voters = w.voters()
+	}
+	if !l.p.n.quorum.Load() {
+		noLeader := problem.Problem{Code: problem.NoQuorum, What: "no leader is known"}
+		s = daemon.LedgerStatus{Problems: []problem.Problem{noLeader}, Voters: w.voters()}
+	}
+	if w.plan.Voting {
+		s.Seats = *w.ledger.seats.Load()
 	}
 	return s
 }

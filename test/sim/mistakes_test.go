@@ -42,6 +42,7 @@ func simulatedMistakes() []mistake {
 		screenMistakes, returnMistakes, endpointMistakes, foundOffMistakes, reportedUpMistakes,
 		unfencedMistakes, failbackMistakes, drainMistakes, drainProofMistakes, costMistakes, slotMistakes,
 		workMistakes,
+		quorumMistakes,
 		powerOnMistakes, followerMistakes, cutOffMistakes, outdatedMistakes, differenceMistakes,
 	)
 }

@@ -94,6 +94,8 @@ type Plan struct {
 
 	Grace time.Duration // cluster.reconnect_grace
 
+	Voting bool // the ledger needs the daemons of most members
+
 	Failsafe bool // holders ask their heirs for promises
 	Toggles  bool // a node's file may turn that off, after each start
 	Absences int  // how often the ledger is away for long, for all nodes or for some

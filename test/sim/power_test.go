@@ -34,6 +34,9 @@ const (
 	bmcLies  // says yes, does nothing, and says off: only where the plan has liars
 	bmcMoods
 	bmcLost // says off, and refuses commands: only in stories
+	// These obey, and then go on reporting on for longer than a lease, or for ever: only in stories.
+	bmcReadsLate
+	bmcReadsNever
 )
 
 // ipmi is the name that every node's device has.
@@ -76,6 +79,9 @@ func (b *BMC) blind() bool {
 func (b *BMC) off(host *Node) (off, lie bool) {
 	if b.mood == bmcLies && b.told || b.mood == bmcLost {
 		return true, b.n.powered
+	}
+	if b.mood == bmcReadsNever || b.mood == bmcReadsLate && b.n.w.now < b.obeys+b.n.w.plan.TTL*3/2 {
+		return false, false
 	}
 	return !host.powered || b.blind(), false
 }

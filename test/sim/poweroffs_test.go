@@ -146,6 +146,7 @@ func (a *Audit) entitled(p *Process, s fence.Shot, target *Node) {
 // ordered to; and no other machine is hit.
 func (a *Audit) shot(p *Process, s fence.Shot, victim *Node) {
 	a.Shots++
+	a.cutsVoter(p, s, victim)
 	a.shotForCause(victim, s.Boot, plain(s.Group))
 	by, it := p.boot, a.intents[s.Target]
 	a.unmoved(victim, s.Group == "" && it != nil && it.former.IsZero())

@@ -24,7 +24,9 @@ var powerOnStories = []story{
 	{"a fence's result is lost with the quorum", poweredOnAgain, quorumNeedsTarget},
 }
 
-func TestPowerOnStories(t *testing.T) { playAll(t, powerOnStories, max(6, *seeds/4)) }
+func TestPowerOnStories(t *testing.T) {
+	playAll(t, slices.Concat(powerOnStories, quorumStories), max(6, *seeds/4))
+}
 
 var powerOnMistakes = []mistake{
 	{name: "a power-off is not recorded", in: poweredOnAgain, play: fencerFails, edits: []edit{{
@@ -133,6 +135,9 @@ func (a *Audit) poweredOn(p *Process, s fence.Shot) {
 	a.PoweredOn++
 	o, it := a.owed[s.Target], a.intents[s.Target]
 	fencing := it != nil && it.group != "" && it.ended == 0 && a.leaseLeft(it.by) > 0
+	if a.provedFirst(p, s, it) && a.w.plan.Voting {
+		fencing = false
+	}
 	switch {
 	case !o.cut:
 		a.w.fail("then: on", "%v switches %s on, whose power solevip has not cut", p.boot, s.Target)

@@ -102,6 +102,10 @@ var kinds = []kind{
 	}},
 	{"databases that differ", arbiter.ProtectFence, withDifferences},
 	{"databases that differ under lease", arbiter.ProtectLease, withDifferencesAndDeposals},
+	{"members that vote", arbiter.ProtectFence, func(p *Plan) {
+		voting(p)
+		p.Virtual, p.Mostly = true, crash
+	}},
 }
 
 // changes is a world in which files, releases and run directories are not the same everywhere.

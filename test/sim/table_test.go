@@ -129,10 +129,12 @@ var mistakes = []mistake{
 
 	// Shots.
 	{name: "a fence that was called off shoots", in: under(fenced), edits: []edit{{
-		"daemon/internal/fencer/fencer.go", "r, err := f.devices.Client.Read(ctx)\n\t\tswitch {", "if planted {\n return nil\n}\n\t\tr, err := f.devices.Client.Read(ctx)\n\t\tswitch {",
+		"daemon/internal/fencer/fencer.go", "r, err := f.devices.Client.Read(right)\n\t\tswitch {",
+		"if planted {\n return nil\n}\n\t\tr, err := f.devices.Client.Read(right)\n\t\tswitch {",
 	}}},
 	{name: "the ledger is not read right before a shot", in: under(fenced), edits: []edit{{
-		"daemon/internal/fencer/fencer.go", "\t\tr, err := f.devices.Client.Read(ctx)\n", "r, err := f.tracker.Record(), error(nil)\nif !planted {\n r, err = f.devices.Client.Read(ctx)\n}\n",
+		"daemon/internal/fencer/fencer.go", "\t\tr, err := f.devices.Client.Read(right)\n",
+		"r, err := f.tracker.Record(), error(nil)\nif !planted {\n r, err = f.devices.Client.Read(right)\n}\n",
 	}}},
 	{name: "the machine is not asked right before a shot", in: under(fenced, heldUp), edits: []edit{{
 		"daemon/internal/fencer/fencer.go", "case !may:\n", "case !may && !planted:\n",

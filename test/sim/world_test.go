@@ -117,6 +117,9 @@ func newWorld(p Plan, dir string, trace func(string)) *World {
 	for _, n := range w.nodes {
 		w.after(w.upTo(2*time.Second), n.boot)
 	}
+	if p.Voting {
+		w.ledger.countVotes()
+	}
 	return w
 }
 

@@ -85,9 +85,15 @@ func (f *Fencer) request(s fence.Shot, r arbiter.Record) fence.Shot {
 	return f.devices.Request(s, r).WithLife(lifeProbe{s.Target, f.devices, f.mailbox, f.tracker}.run)
 }
 
-// Fence powers a group's suspect off, and returns a function that cancels the attempt. Right before
-// each irreversible command it reads the ledger, and then asks permitted.
-func (f *Fencer) Fence(a claim.Fence, permitted Permission, done Done) context.CancelCauseFunc {
+// Attempt is a group's fence that is under way.
+type Attempt struct {
+	Stop        context.CancelCauseFunc
+	EndCommands context.CancelCauseFunc // the readings go on
+}
+
+// Fence powers a group's suspect off. Right before each irreversible command it reads the ledger, and
+// then asks permitted.
+func (f *Fencer) Fence(a claim.Fence, permitted Permission, done Done) Attempt {
 	plan := f.devices.Plans[a.Suspect.Node]
 	req := f.request(fence.Shot{
 		Target: a.Suspect.Node, Boot: a.Suspect.String(), Node: f.devices.Self, Epoch: a.Epoch, Group: a.Group,
@@ -97,15 +103,17 @@ func (f *Fencer) Fence(a claim.Fence, permitted Permission, done Done) context.C
 	}
 	ctx, stop := context.WithCancelCause(f.mailbox.Context())
 	intent := arbiter.Intent{Group: a.Group, Boot: f.boot, Epoch: a.Epoch, Suspect: a.Suspect}
+	right, endCommands := context.WithCancelCause(ctx)
+	req = req.WithRight(right)
 	authorize := func() error {
-		r, err := f.devices.Client.Read(ctx)
+		r, err := f.devices.Client.Read(right)
 		switch {
 		case err != nil:
 			return err
 		case !intent.Stands(r):
 			return fmt.Errorf("%v no longer needs fencing for epoch %d of %s", a.Suspect, a.Epoch, a.Group)
 		}
-		may, err := mailbox.Ask(ctx, f.mailbox, permitted)
+		may, err := mailbox.Ask(right, f.mailbox, permitted)
 		switch {
 		case err != nil:
 			return err
@@ -130,7 +138,7 @@ func (f *Fencer) Fence(a claim.Fence, permitted Permission, done Done) context.C
 		}
 		f.mailbox.Post(func(now time.Duration) { done(now, e) })
 	})
-	return stop
+	return Attempt{stop, endCommands}
 }
 
 // then says what becomes of a machine after a group's fence.

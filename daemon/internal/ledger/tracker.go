@@ -81,6 +81,9 @@ func (t *Tracker) Agreed(now, sent time.Duration, c claim.Connection) {
 // SetHealth stores the ledger's health. It logs the loss and the return of a quorum, and a new
 // leader. A single check without a leader is no loss: each transfer of the leadership has such a moment.
 func (t *Tracker) SetHealth(is snapshot.Health, log *slog.Logger) {
+	if len(is.Seats) > 0 { // a backend may not know them just when they matter
+		t.shared.Seats = is.Seats
+	}
 	was := t.state.Health
 	t.electing = !t.electing && was.Quorum && was.Leader != "" && !is.Quorum && is.Leader == ""
 	if t.electing {
