@@ -8,6 +8,9 @@ import (
 // OutOfService takes a node out of service, or puts it back. A node that is out of service hands
 // over its groups, and takes none. The state outlasts restarts and reboots. No safety rule depends
 // on it: it only tells the node itself which groups to ask for.
+//
+// From version 7 on, taking a node out also ends the power that it is owed, because somebody may be about
+// to work on the machine. A later power-off is undone as usual. A drain doesn't use this command.
 type OutOfService struct {
 	Node     string `json:"node"` // the node whose daemon the operator asked
 	Target   string `json:"target"`
@@ -28,19 +31,36 @@ func (c OutOfService) String() string {
 
 func (c OutOfService) apply(r Record) (Record, error) {
 	n, known := r.Nodes[c.Target]
+	endsPower := c.On && n.Cycle.Owed && r.AtLeast(withStandbyOff)
+	cycle, cycling := r.OpenCycle(c.Target)
 	switch {
 	case c.Operator == "":
 		return r, refuse(Unacceptable, "taking a node out of service needs an operator")
 	case !known:
 		return r, refuse(Unacceptable, "%s was never registered", c.Target)
-	case c.On == (n.OutOfService != ""):
+	case endsPower && cycling: // its proof needs the record of owed power
+		return r, refuse(Busy, "%s is power-cycling %s: try again in a moment", cycle.By.Node, c.Target)
+	case c.On == (n.OutOfService != "") && !endsPower:
 		return r, refuse(Unacceptable, "%s is %s already", c.Target, map[bool]string{true: "out of service", false: "online"}[c.On])
 	}
 	n.OutOfService = ""
 	if c.On {
 		n.OutOfService = Brief(c.Operator + ": " + c.Reason)
 	}
+	if endsPower {
+		n.Cycle = n.Cycle.settled()
+	}
 	return r.withNode(c.Target, n), nil
+}
+
+// withStandbyOff is the version of the ledger in which [OutOfService] ends owed power.
+const withStandbyOff = 7
+
+// keptOff reports whether a node is out of service, and is owed no power. The result of an earlier
+// power-off command must not change that.
+func (r Record) keptOff(node string) bool {
+	n := r.Nodes[node]
+	return n.OutOfService != "" && !n.Cycle.Owed && r.AtLeast(withStandbyOff)
 }
 
 // The drain lock lets one node at a time be updated. It is advice, like [OutOfService]: a node that has it

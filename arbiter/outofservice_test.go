@@ -58,3 +58,25 @@ func TestTheDrainLock(t *testing.T) {
 	do(SetDrain{Node: "a", Target: "a", State: DrainRunning}, Stale, "") // a late copy
 	do(SetDrain{Node: "b", Target: "b", Seen: 1, State: DrainSwitching}, "", "b")
 }
+
+func TestOutOfServiceEndsOwedPower(t *testing.T) {
+	owed := PowerCycle{By: "b", Owed: true, Cut: PowerCut{Then: ThenOn}}
+	cycle := Fence{Target: Boot{Node: "a"}, By: Boot{Node: "b"}, State: FenceOpen}
+	for _, row := range []struct {
+		name    string
+		version int
+		fences  []Fence
+		refused Code
+		owed    bool
+	}{
+		{"after a fence", Version, nil, "", false},
+		{"beside a node of the previous release", OldestVersion, nil, "", true},
+		{"during a power cycle", Version, []Fence{cycle}, Busy, true},
+	} {
+		r := Record{Version: row.version, Nodes: map[string]Node{"a": {Cycle: owed}}, Fences: row.fences}
+		r, err := Apply(r, OutOfService{Node: "b", Target: "a", On: true, Operator: "ann"})
+		if RefusedAs(err) != row.refused || r.Nodes["a"].Cycle.Owed != row.owed {
+			t.Errorf("%s: %v, %+v", row.name, err, r.Nodes["a"].Cycle)
+		}
+	}
+}

@@ -47,6 +47,24 @@ func TestFencedMachineGetsItsPowerBackWhenTheGroupIsUp(t *testing.T) {
 	})
 }
 
+func TestNodeStandbyEndsTheAttemptsToSwitchOn(t *testing.T) {
+	story(t, func(t *testing.T, c *cluster) {
+		c.powerOn = []string{"db1"}
+		c.held()
+		c.machine["db1"].bmc.set(func(b *bmc) { b.dead = true })
+		c.kill("db1")
+		time.Sleep(5 * time.Minute)
+		c.says(c.problemOf("db2", problem.NodeLeftOff), "node standby")
+		standby := api.OutOfServiceRequest{Node: "db1", On: true, Operator: "ann", Reason: "replacing a DIMM"}
+		c.want("the command", c.machine["db2"].running.OutOfService(t.Context(), standby), nil)
+		c.want("power is owed", c.status("db2").Nodes[0].PowerOwed, false)
+		tried := c.tape.count("db2 switches")
+		time.Sleep(5 * time.Minute)
+		c.want("tried after the command", c.tape.count("db2 switches"), tried)
+		c.want("the warning", c.problemOf("db2", problem.NodeLeftOff).What, "")
+	})
+}
+
 func TestMachineThatDoesNotComeBackIsTriedUntilAnOperatorObjects(t *testing.T) {
 	story(t, func(t *testing.T, c *cluster) {
 		c.powerOn = []string{"db1"}

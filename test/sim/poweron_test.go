@@ -20,6 +20,9 @@ var powerOnStories = []story{
 	{"a fence is not needed, and its daemon is killed", cancellable, undoerIsKilled},
 	{"an operator orders a node off that is being switched on", poweredOnAgain, orderedWhileRestoring},
 	{"an operator orders a node off, and a member is cut off", poweredOnAgain, orderedUnheard},
+	{"an operator takes a node out of service that is being switched on", poweredOnAgain, retiredWhileRestoring},
+	{"an operator takes a rebooted node out of service during its fence", poweredOnAgain, retiredUnderFire},
+	{"a node is fenced during its drain", poweredOnAgain, fencedInDrain},
 	{"a holder is found off", poweredOnAgain, foundOff},
 	{"a fence's result is lost with the quorum", poweredOnAgain, quorumNeedsTarget},
 }
@@ -44,6 +47,12 @@ var powerOnMistakes = []mistake{
 			"daemon/internal/fencer/fencer.go", "\t\terr = fmt.Errorf(\"%s is being fenced, or",
 			"if planted {\n return nil\n}\nerr = fmt.Errorf(\"%s is being fenced, or",
 		}}},
+	{name: "node standby leaves the power owed", in: poweredOnAgain, play: retiredWhileRestoring, edits: []edit{{
+		"arbiter/outofservice.go", "endsPower := c.On &&", "endsPower := !planted && c.On &&",
+	}}},
+	{name: "a fence's result undoes node standby", in: poweredOnAgain, play: retiredUnderFire, edits: []edit{{
+		"arbiter/outofservice.go", "return n.OutOfService != \"\" &&", "return !planted && n.OutOfService != \"\" &&",
+	}}},
 	{name: "then: off is ignored", in: under(fenced, unattended), play: restartsUnderFire, edits: []edit{{
 		"arbiter/owed.go", "return p.Cut.Then == ThenOff &&", "return !planted && p.Cut.Then == ThenOff &&",
 	}}},
@@ -103,10 +112,15 @@ func (a *Audit) tracksPower(c arbiter.Command, before, after arbiter.Record) {
 		}
 	case arbiter.Order:
 		keepOff(c.Target.Node)
+	case arbiter.OutOfService:
+		if c.On && before.Nodes[c.Target].Cycle.Owed && after.Version > arbiter.OldestVersion {
+			keepOff(c.Target)
+		}
 	case arbiter.Intent:
 		a.restoresAnyway(c.Restore, c.Suspect)
 	case arbiter.Clear:
-		if a.restoresAnyway(c.Restore, c.Suspect); c.Evidence == arbiter.PowerOffVerified {
+		retired := after.Nodes[c.Suspect.Node].OutOfService != "" && a.owed[c.Suspect.Node].keptOff > 0
+		if a.restoresAnyway(c.Restore && !retired, c.Suspect); c.Evidence == arbiter.PowerOffVerified {
 			provedOff(c.Suspect.Node)
 		}
 	case arbiter.Witness:
@@ -248,6 +262,51 @@ func orderedWhileRestoring(w *World) {
 	}
 	w.third(holder, fencer).process.ordersOff(holder)
 	w.staysOff(holder, recovery)
+}
+
+// retiredWhileRestoring is node standby while the device refuses to switch the machine on.
+func retiredWhileRestoring(w *World) {
+	holder, _ := w.cutsHolder()
+	if holder == nil {
+		return
+	}
+	holder.bmc.mood = bmcRefuses
+	w.runTo(w.now + 15*time.Second)
+	w.setOutOfService(holder, true)
+	w.runTo(w.now + time.Second)
+	holder.bmc.heal()
+	w.staysOff(holder, 2*recovery)
+}
+
+// retiredUnderFire is node standby between the command and the proof, for a machine that is owed its power
+// whatever the configuration says.
+func retiredUnderFire(w *World) {
+	holder := w.begun()
+	if w.Found != "" {
+		return
+	}
+	holder.reboot()
+	if w.awaits("the command is sent", func() bool { return w.audit.Shots > 0 }) {
+		w.setOutOfService(holder, true)
+		w.staysOff(holder, 2*recovery)
+	}
+}
+
+// fencedInDrain is a holder that hangs as it begins to hand its group over.
+func fencedInDrain(w *World) {
+	holder := w.begun()
+	if w.Found != "" {
+		return
+	}
+	w.drain(holder, reboots)
+	holder.slowToDemote = "g1"
+	if w.awaits("the drain begins", func() bool { return w.lockHolder() == holder.name }) {
+		holder.halt("machine hangs")
+		holder.slowToDemote = ""
+		if w.getsPowerBack(holder, holder.boots); w.audit.Shots != 1 {
+			w.fail("story", "power was cut %d times", w.audit.Shots)
+		}
+	}
 }
 
 // orderedUnheard is the limit of switching on without a quorum: the member doesn't learn of the order.

@@ -79,7 +79,7 @@ func leftOff(cl *snapshot.Cluster) (out []api.Problem) {
 		out = append(out, api.Problem{
 			Code: problem.NodeLeftOff, Node: n.Name,
 			What:   fmt.Sprintf("%s has not rejoined since %s sent the command to power it off", n.Name, owed.By),
-			Remedy: "solevip keeps trying to power it on; if the node is off, power it on",
+			Remedy: "solevip keeps trying to power it on, until you run node standby; if the node is off, power it on",
 		})
 	}
 	return out

@@ -50,8 +50,8 @@ var (
 	PowerOnWithoutNews = add(Exception{
 		Name:   "a member switches a machine on without news from the ledger",
 		Reason: "Switching on needs no quorum, so the member acts on the last record that it has read.",
-		Manual: "A member that can't read the ledger may do so although the machine has since been ordered off, " +
-			"or is being fenced again.",
+		Manual: "A member that can't read the ledger may do so although the machine has since been ordered off " +
+			"or taken out of service, or is being fenced again.",
 		Example: History{"sim TestPowerOnStories/an operator orders a node off, and a member is cut off", 1},
 	})
 	RestoredVoter = add(Exception{
