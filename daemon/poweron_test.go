@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/daemon"
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -45,6 +46,26 @@ func TestFencedMachineGetsItsPowerBackWhenTheGroupIsUp(t *testing.T) {
 		c.want("switched on", c.tape.count("db2 switches"), 1)
 		c.want("up on db2", c.upOn("db2"), true)
 	})
+}
+
+func TestARestartedFencingDaemonWaitsOnlyForAMachineWithPower(t *testing.T) {
+	for _, obeys := range []bool{true, false} {
+		story(t, func(t *testing.T, c *cluster) {
+			c.alter = func(_ string, o *daemon.Options) { o.ReconnectGrace = 30 * time.Second }
+			c.held()
+			time.Sleep(ttl)
+			c.machine["db1"].bmc.set(func(b *bmc) { b.stuck = !obeys })
+			c.kill("db1")
+			c.await("db2 shoots db1", 2*takeover)
+			c.kill("db2")
+			c.start("db2")
+			time.Sleep(4 * takeover)
+			c.want("up on db2", c.upOn("db2"), obeys)
+			if !obeys {
+				c.says(c.problemOf("db2", problem.NotProvedOff), "waits until db1 has had time to reconnect")
+			}
+		})
+	}
 }
 
 func TestNodeStandbyEndsTheAttemptsToSwitchOn(t *testing.T) {

@@ -77,6 +77,20 @@ func TestDeviceWithoutIdentityIsATaskUntilItsTestPasses(t *testing.T) {
 	})
 }
 
+func TestAFailoverIsNoTestAndTheStatusSaysSo(t *testing.T) {
+	story(t, func(t *testing.T, c *cluster) {
+		delete(c.ledger.rec.Devices, "db1")
+		c.held()
+		c.kill("db1")
+		c.await("db2 binds db", 2*takeover)
+		c.machine["db1"].bmc.set(func(b *bmc) { b.power = fence.PowerOn })
+		c.machine["db1"].boot++
+		c.start("db1")
+		time.Sleep(10 * time.Second)
+		c.says(c.problemOf("db2", problem.FenceUnverified), "has fenced db1 in a failover, but only a test", "--shoot")
+	})
+}
+
 func TestDeviceThatFailedItsTestIsNotUsed(t *testing.T) {
 	story(t, func(t *testing.T, c *cluster) {
 		c.held()

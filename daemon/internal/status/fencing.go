@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/api/verdict"
@@ -162,8 +163,12 @@ func Blocked(cl *snapshot.Cluster, g arbiter.Group) api.Problem {
 		case f.State == arbiter.FenceFailed && !(g.StandbyHolds() && g.Accept.Takes(arbiter.StandbyDetached)):
 			causes := f.Why()
 			first := causes.First()
+			what := fmt.Sprintf("fencing of %s failed, so the node may still be running (%v)", f.Target.Node, causes)
+			if g.Holder == cl.Boot && cl.ReconnectsFor(f.Target.Node) > 0 {
+				what += "; the next attempt waits until " + f.Target.Node + " has had time to reconnect"
+			}
 			return api.Problem{
-				Code: problem.NotProvedOff, Node: f.Target.Node, Device: first.Device, What: fmt.Sprintf("fencing of %s failed, so the node may still be running (%v)", f.Target.Node, causes),
+				Code: problem.NotProvedOff, Node: f.Target.Node, Device: first.Device, What: what,
 				Remedy: cmp.Or(first.Remedy(f.Target.Node), "wait for the next attempt") + ", or, if you are sure that " + f.Target.Node + " is powered off", Command: problem.Solevip("fence", "confirm", f.Target.Node),
 			}
 		default:
@@ -222,9 +227,16 @@ func needsTrial(cl *snapshot.Cluster, node string, c snapshot.DeviceCheck) api.P
 	if c.Health.Level > 1 {
 		command = problem.Solevip("fence", "test", node, "--shoot", "--level", fmt.Sprint(c.Health.Level))
 	}
+	what := fmt.Sprintf("%s has not been verified to cut the power of %s", c.Health.Device, node)
+	if slices.ContainsFunc(cl.Record.Fences, func(f arbiter.Fence) bool {
+		return f.Target.Node == node && f.Group != "" && f.Evidence == arbiter.PowerOffVerified &&
+			strings.Contains(f.Method, c.Health.Device)
+	}) { // another machine's outlet would have given the same readings
+		what = fmt.Sprintf("%s has fenced %s in a failover, but only a test shows that it controls that machine",
+			c.Health.Device, node)
+	}
 	return api.Problem{
-		Code: problem.FenceUnverified, Node: node, Device: c.Health.Device,
-		What:   fmt.Sprintf("%s has not been verified to cut the power of %s", c.Health.Device, node),
+		Code: problem.FenceUnverified, Node: node, Device: c.Health.Device, What: what,
 		Remedy: "test it once while " + node + " holds no group (this powers it off and on)", Command: command, RunOn: cl.Self,
 	}
 }

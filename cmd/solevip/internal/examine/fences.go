@@ -48,12 +48,16 @@ func knownFences(status api.Status) (out []doctor.Fence) {
 		f := doctor.Fence{Node: n.Name, Works: *n.FencePathOK, Off: *n.FencePathOK}
 		for _, p := range n.FencePaths {
 			says := "reports power " + p.Power
-			if !p.OK {
+			off, renewedSince := p.Power == fence.PowerOff.String(), 0 <= n.RenewalAgeMS && n.RenewalAgeMS <= p.CheckAgeMS
+			switch {
+			case !p.OK:
 				f.Fails, says = true, "fails: "+cmp.Or(p.Error, says)
-			} else if p.Error != "" {
+			case p.Error != "":
 				says += ": " + p.Error
+			case off && renewedSince:
+				says = "answered before " + n.Name + " came back"
 			}
-			f.Off = f.Off && (!p.OK || p.Power == fence.PowerOff.String() && (n.RenewalAgeMS < 0 || p.CheckAgeMS < n.RenewalAgeMS))
+			f.Off = f.Off && (!p.OK || off && !renewedSince)
 			f.Found = append(f.Found, fmt.Sprintf("%s %s (%s)", p.Device, says, cli.Age(p.CheckAgeMS)))
 		}
 		out = append(out, f)
