@@ -80,11 +80,10 @@ func (f *facts) suspectedBefore() bool {
 // cutsNewBoot reports whether a fence for a suspect hits a machine that has booted since. That
 // machine did nothing wrong, so it is switched on again, whatever the configuration says. It is
 // known to have booted when it registered. It is likely to be booting when this machine has booted
-// too, and has never seen it beat: both lost power.
+// too, and has never seen it beat or register: both lost power.
 func (f *facts) cutsNewBoot(suspect arbiter.Boot) bool {
 	_, back := f.returnedAs(suspect)
-	p := f.pulses[suspect.Node]
-	return back || f.rebooted && p.At == p.Began
+	return back || f.rebooted && f.pulses[suspect.Node].At <= f.firstSeen
 }
 
 // cutsRunningNewBoot is [facts.cutsNewBoot] where the machine is known to have power.

@@ -530,7 +530,9 @@ func (a *Audit) quiet() {
 	for _, name := range a.w.groups {
 		g := a.w.ledger.reads().Groups[name]
 		was := a.settled[name].Data
-		if g.Data != was && a.w.excused(exception.AddsStandbyAgain, g.Data.Primary == was.Primary) {
+		changes := g.Data.Serial - was.Serial // a drop is one, and an addition another
+		once := g.Data.Primary == was.Primary && (changes == 1 || changes == 2 && g.Data.Standby != "")
+		if g.Data != was && a.w.excused(exception.AddsStandbyAgain, once) {
 			g.Data = was
 		}
 		if g != a.settled[name] {

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/test/sim/exception"
 )
 
 // routineStories are events of an ordinary week. No operator helps, and only a machine that had to
@@ -63,6 +62,11 @@ var routineMistakes = []mistake{
 		"arbiter/owed.go", "if g.Suspect.Node == node {", "if !planted && g.Suspect.Node == node {",
 	}, {
 		"arbiter/claim/restore.go", "takesOver := ", "takesOver := !planted && ",
+	}}},
+	{name: "a new daemon passes for a new boot", in: under(fenced, unattended), play: restartsUnderFire, edits: []edit{{
+		"arbiter/claim/returned.go", "f.pulses[suspect.Node].At <= f.firstSeen",
+		"(f.pulses[suspect.Node].At <= f.firstSeen ||\n" +
+			"planted && f.pulses[suspect.Node].At == f.pulses[suspect.Node].Began)",
 	}}},
 	{name: "a rebooted node is fenced while it takes over", in: under(fenced, unattended, twoGroupsOnThree), play: rebootsAndTakesOver, edits: []edit{{
 		"arbiter/claim/returned.go", "if held.holder == holder &&", "if held.holder == holder && (!planted || held.suspect.IsZero()) &&",
@@ -168,8 +172,7 @@ func restartsUnderFire(w *World) {
 	recorded := func(state arbiter.FenceState) bool {
 		return slices.ContainsFunc(w.ledger.record.Fences, func(f arbiter.Fence) bool { return f.State == state })
 	}
-	want, ordered := w.plan.PowerOnAfterFence || !recorded(arbiter.FenceOff), diesAgain && recorded(arbiter.FenceOn)
-	if want = want || w.excused(exception.PassesForNewBoot, ordered); holder.powered != want {
+	if want := w.plan.PowerOnAfterFence || !recorded(arbiter.FenceOff); holder.powered != want {
 		w.fail("then: on", "%s has power: %v, want %v", holder.name, holder.powered, want)
 	}
 }

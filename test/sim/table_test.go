@@ -261,8 +261,8 @@ var databaseMistakes = []mistake{
 		}}},
 	{name: "the standby leaves a primary off that had booted", in: under(fenced, virtual), play: fencedAfterBoot,
 		edits: []edit{{
-			"arbiter/claim/returned.go", "back || f.rebooted && p.At == p.Began",
-			"!planted && (back || f.rebooted && p.At == p.Began)",
+			"arbiter/claim/returned.go", "return back || f.rebooted &&",
+			"return !planted && back || !planted && f.rebooted &&",
 		}, {
 			"arbiter/owed.go", "n.Boot.Kernel == p.Cut.Target.Kernel",
 			"(planted || n.Boot.Kernel == p.Cut.Target.Kernel)",

@@ -101,6 +101,13 @@ var (
 		Manual:  "A member whose last start or stop failed may succeed at its next attempt.",
 		Example: History{"sim TestExceptionStories/a failed start is repaired", 1},
 	})
+	FailedStartStaysShown = add(Exception{
+		Name:   "a failed start stays in the status",
+		Reason: "Its cause is gone, but only another start can show that.",
+		Manual: "Its `promote-failed` may stay after the cause has gone, until a start succeeds there or you " +
+			"reload its daemon.",
+		Example: History{"sim TestNoProblemOutlivesItsCause/services", 2},
+	})
 	FailedMemberFences = add(Exception{
 		Name:    "a member that can't start fences for another",
 		Reason:  "The status judges each member alone, and ruled a failover out because of the other's fence device.",
@@ -176,11 +183,6 @@ var (
 		Reason:  "Something else switched it on between the two readings, so the command is repeated, at most twice.",
 		Example: History{"sim TestExceptionStories/a machine is switched on between two readings", 1},
 	})
-	PassesForNewBoot = add(Exception{
-		Name:    "a daemon died before its first renewal",
-		Reason:  "It may pass for a new boot, whose machine is switched on again despite then: off.",
-		Example: History{"sim TestRoutineStories/a daemon restarts just after the power-off command", 3},
-	})
 )
 
 // Exceptions in the checks of services.
@@ -211,7 +213,7 @@ var (
 var (
 	AddsStandbyAgain = add(Exception{
 		Name:    "the primary adds its standby once more",
-		Reason:  "A late copy of an earlier command has dropped the standby after all was well.",
+		Reason:  "A late copy of an earlier command has dropped the standby after all was well, once.",
 		Example: History{"sim TestGuarantees/databases", 6},
 	})
 	LateAcknowledgement = add(Exception{
@@ -223,11 +225,6 @@ var (
 
 // Exceptions in the checks of the status.
 var (
-	FailedStartStaysShown = add(Exception{
-		Name:    "a failed start stays in the status",
-		Reason:  "Its cause is gone, but only another start can show that.",
-		Example: History{"sim TestNoProblemOutlivesItsCause/services", 2},
-	})
 	OutageLooksShorter = add(Exception{
 		Name:    "the history shows an outage as too short",
 		Reason:  "It counts from the holder's last renewal, and that was agreed long after the holder had crashed.",
