@@ -31,9 +31,13 @@ var quorumMistakes = []mistake{
 	{name: "the readings end with the lease", in: votingMembers, play: cutsOwnQuorum(bmcReadsLate),
 		edits: []edit{{"arbiter/claim/quorum.go", "return p.may(", "return !planted && p.may("}}},
 	{name: "a needed voter is cut for ever", in: votingMembers, play: cutsQuorumInVain,
-		edits: []edit{{"arbiter/claim/quorum.go", "if !f.cfg.Shared.needsVote(", "if planted || !f.cfg.Shared.needsVote("}}},
+		edits: []edit{{
+			"arbiter/claim/quorum.go", "if !f.cfg.Shared.needsVote(", "if planted || !f.cfg.Shared.needsVote(",
+		}}},
 	{name: "the quorum waits for a dead fencing voter", in: votingMembers, play: votingFencerDies,
-		edits: []edit{{"arbiter/claim/quorum.go", "return c.silent(s, node) &&", "return !planted && c.silent(s, node) &&"}}},
+		edits: []edit{{
+			"arbiter/claim/quorum.go", "return c.silent(s, node) &&", "return !planted && c.silent(s, node) &&",
+		}}},
 }
 
 var votingMembers = under(fenced, unattended, withoutCopies, poweringOn, voting)

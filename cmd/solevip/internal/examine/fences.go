@@ -48,7 +48,8 @@ func knownFences(status api.Status) (out []doctor.Fence) {
 		f := doctor.Fence{Node: n.Name, Works: *n.FencePathOK, Off: *n.FencePathOK}
 		for _, p := range n.FencePaths {
 			says := "reports power " + p.Power
-			off, renewedSince := p.Power == fence.PowerOff.String(), 0 <= n.RenewalAgeMS && n.RenewalAgeMS <= p.CheckAgeMS
+			off := p.Power == fence.PowerOff.String()
+			renewedSince := 0 <= n.RenewalAgeMS && n.RenewalAgeMS <= p.CheckAgeMS
 			switch {
 			case !p.OK:
 				f.Fails, says = true, "fails: "+cmp.Or(p.Error, says)
