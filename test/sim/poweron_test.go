@@ -22,7 +22,8 @@ var powerOnStories = []story{
 	{"an operator orders a node off, and a member is cut off", poweredOnAgain, orderedUnheard},
 	{"an operator takes a node out of service that is being switched on", poweredOnAgain, retiredWhileRestoring},
 	{"an operator takes a rebooted node out of service during its fence", poweredOnAgain, retiredUnderFire},
-	{"a node is fenced during its drain", poweredOnAgain, fencedInDrain},
+	{"a node is fenced during its drain", under(fenced, unattended, withoutCopies, poweringOn, observed),
+		fencedInDrain},
 	{"a holder is found off", poweredOnAgain, foundOff},
 	{"a fence's result is lost with the quorum", poweredOnAgain, quorumNeedsTarget},
 }
@@ -294,7 +295,7 @@ func retiredUnderFire(w *World) {
 
 // fencedInDrain is a holder that hangs as it begins to hand its group over.
 func fencedInDrain(w *World) {
-	holder := w.begun()
+	holder := w.settled()
 	if w.Found != "" {
 		return
 	}
