@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -39,7 +40,7 @@ func (s *Server) applyDue() {
 
 func (s *Server) showDelay(out *dbstate.State) {
 	if s.delay > 0 && s.source != nil {
-		out.Delay = s.delay
+		out.Delay, out.Received = s.delay, fmt.Sprint(len(s.log)+len(s.received))
 		delayed := dbstate.Problem{Code: problem.Behind, Text: "replay is delayed", Breaks: true}
 		out.Problems = append(out.Problems, delayed)
 	}
