@@ -20,9 +20,9 @@ type drainProof struct {
 	devicesCheckedFor drainproof.Request
 }
 
-// proveForDrain updates this node's answer to the drain that is under way, if there is one.
-func (s *stepper) proveForDrain(cl *snapshot.Cluster) {
-	p, req := &s.groups.proof, drainproof.RequestFor(cl.Record, cl.Self)
+// update renews this node's answer to the drain that is under way, if there is one.
+func (p *drainProof) update(cl *snapshot.Cluster, s *stepper) {
+	req := drainproof.RequestFor(cl.Record, cl.Self)
 	if req == p.report.Request && req.Node == "" {
 		return
 	}
@@ -31,11 +31,11 @@ func (s *stepper) proveForDrain(cl *snapshot.Cluster) {
 	}
 	var facts drainproof.Facts
 	if req.Node == cl.Self {
-		facts.Unchecked = s.checkOwnParts(req)
+		facts.Unchecked = p.checkOwnParts(req, s)
 	}
 	for _, g := range s.groups.all {
 		if _, isShared := g.o.Priority[req.Node]; g.o.Member && isShared {
-			facts.Groups = append(facts.Groups, g.proofFacts(cl))
+			facts.Groups = append(facts.Groups, collectProofFacts(cl, g))
 		}
 	}
 	if report := p.prover.Step(cl.Now, cl.Self, req, facts); report != p.report {
@@ -45,8 +45,7 @@ func (s *stepper) proveForDrain(cl *snapshot.Cluster) {
 
 // checkOwnParts names a part of this node that has had no check since its update, or is "". The
 // fence devices are not due for up to a minute, so it requests their check.
-func (s *stepper) checkOwnParts(req drainproof.Request) string {
-	p := &s.groups.proof
+func (p *drainProof) checkOwnParts(req drainproof.Request, s *stepper) string {
 	if req != p.report.Request && !s.o.Arbiter {
 		s.fencer.RequestChecks(func() { p.devicesCheckedFor = req })
 	}
@@ -59,7 +58,7 @@ func (s *stepper) checkOwnParts(req drainproof.Request) string {
 	return ""
 }
 
-func (g *group) proofFacts(cl *snapshot.Cluster) drainproof.Group {
+func collectProofFacts(cl *snapshot.Cluster, g *group) drainproof.Group {
 	view, items := g.machine.View(), &g.services.state
 	isActive := func(r *router) bool { return r.fsm.State() == vrrp.Active }
 	f := drainproof.Group{

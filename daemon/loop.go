@@ -288,7 +288,7 @@ func (l *eventLoop) checkOncePerSecond(now time.Duration) {
 	if l.dangers.Update(cl, l.groups.summaries(cl), l.log, l.notifier) {
 		l.publisher.Hurry() // the other nodes show this node's warnings
 	}
-	l.stepper.proveForDrain(cl)
+	l.groups.proof.update(cl, l.stepper)
 	draining := cl.Record.Nodes[cl.Self].Drain.State != ""
 	if draining && l.session.Registered() && !l.reload.ending() {
 		l.mailbox.Go(l.drains.Check)

@@ -74,22 +74,22 @@ type Prover struct {
 
 // baseline is where a group's proof begins.
 type baseline struct {
-	life
+	lifetime
 	at        time.Duration
 	begun     []uint64      // by check: the last run that doesn't count
 	inspect   time.Duration // see [Prover.InspectAfter]
 	heartbeat uint64        // of the first check of the server that counts
 }
 
-// life changes when a group's proof must begin again.
-type life struct {
+// lifetime changes when a group's proof must begin again.
+type lifetime struct {
 	serves      bool
 	restarts    int
 	serverStart string
 }
 
-func lifeOf(g Group) life {
-	l := life{serves: g.Serves}
+func lifetimeOf(g Group) lifetime {
+	l := lifetime{serves: g.Serves}
 	for _, item := range g.Services.Items {
 		l.restarts += item.Restarts
 	}
@@ -137,8 +137,8 @@ func (p *Prover) InspectAfter(group string) time.Duration {
 
 func (p *Prover) updateBaseline(now time.Duration, g Group) *baseline {
 	b := p.groups[g.Name]
-	if b == nil || b.life != lifeOf(g) {
-		b = &baseline{life: lifeOf(g), at: now}
+	if b == nil || b.lifetime != lifetimeOf(g) {
+		b = &baseline{lifetime: lifetimeOf(g), at: now}
 		for _, c := range g.Checks {
 			b.begun = append(b.begun, c.Runs.Begun)
 		}

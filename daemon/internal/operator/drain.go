@@ -154,10 +154,10 @@ func (q *Drains) acquire(ctx context.Context, own arbiter.Drain, req api.DrainRe
 	if err := q.set(ctx, &own, arbiter.DrainSwitching); err != nil {
 		return a, err
 	}
-	h := &handover{own: &own, had: drain.Held(s, q.Self), mayLoseSlots: req.Force}
+	h := &handover{Drains: q, own: &own, had: drain.Held(s, q.Self), mayLoseSlots: req.Force}
 	err = q.confirm(ctx, func(s api.Status) string { return drain.Obstacle(s, repeats) })
 	if err == nil && !isBeyondHarm(s, before) {
-		err = q.confirmMembers(ctx, h)
+		err = h.confirmMembers(ctx)
 		a.Attempted = err != nil && slices.ContainsFunc(h.had, func(g api.Group) bool { return !switchesOver(g) })
 	}
 	if err == nil {
@@ -168,7 +168,7 @@ func (q *Drains) acquire(ctx context.Context, own arbiter.Drain, req api.DrainRe
 		a.Moves, a.Attempted = h.moves, err != nil
 	}
 	if cause, is := errors.AsType[unserved](err); is {
-		back, refusal := q.abort(context.WithoutCancel(ctx), h, cause)
+		back, refusal := h.abort(context.WithoutCancel(ctx), cause)
 		return api.DrainAnswer{Why: cause.why, Moves: append(h.moves, back...), Refusal: refusal}, nil
 	}
 	if err == nil { // a hand-over can take minutes, in which another voter may have failed

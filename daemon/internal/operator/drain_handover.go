@@ -138,8 +138,8 @@ func (q *Drains) handOver(ctx context.Context, h *handover) error {
 		})
 	}
 	if len(h.had) > 0 {
-		if err = q.requestNewProofs(ctx, h); err == nil {
-			err = q.confirmHolders(ctx, h)
+		if err = h.requestNewProofs(ctx); err == nil {
+			err = h.confirmHolders(ctx)
 		}
 	}
 	if err = cmp.Or(err, refused); err != nil {
@@ -160,7 +160,7 @@ func (q *Drains) handOver(ctx context.Context, h *handover) error {
 			}
 		}
 	}
-	if err := q.confirmHolders(ctx, h); err != nil { // the waits above may have taken minutes
+	if err := h.confirmHolders(ctx); err != nil { // the waits above may have taken minutes
 		return err
 	}
 	return q.await(ctx, renewalTime, func(s api.Status) string {

@@ -19,6 +19,7 @@ import (
 
 // handover is one attempt to leave this node without groups.
 type handover struct {
+	*Drains
 	own   *arbiter.Drain
 	had   []api.Group // as they were before the lock
 	moves []api.SwitchoverAnswer
@@ -39,20 +40,20 @@ type unproved struct {
 }
 
 func (e unproved) Error() string {
-	return e.node + " is not confirmed healthy: " + cmp.Or(e.report.Text(), "it has not reported")
+	return e.node + " is not confirmed healthy: " + cmp.Or(e.report.Text(), "no report has arrived")
 }
 
 func (e unproved) asUnserved() unserved {
-	why := fmt.Sprintf("%s did not serve after the move: %s", e.node, cmp.Or(e.report.Text(), "it has not reported"))
+	why := fmt.Sprintf("%s did not serve after the move: %s", e.node, cmp.Or(e.report.Text(), "no report has arrived"))
 	return unserved{e.report.Group, why}
 }
 
 // confirmMembers waits for the proof of every other member of this node's groups. So no group moves
 // to a service that has just died, and no command stops the only one that works.
-func (q *Drains) confirmMembers(ctx context.Context, h *handover) error {
-	err := q.awaitProofs(ctx, h, func(s api.Status) (members []string) {
+func (h *handover) confirmMembers(ctx context.Context) error {
+	err := h.awaitProofs(ctx, func(s api.Status) (members []string) {
 		for _, g := range s.Groups {
-			if slices.Contains(g.Members, q.Self) {
+			if slices.Contains(g.Members, h.Self) {
 				members = append(members, g.Members...)
 			}
 		}
@@ -67,14 +68,14 @@ func (q *Drains) confirmMembers(ctx context.Context, h *handover) error {
 }
 
 // requestNewProofs discards the proofs so far, as soon as each of the groups is up on another node.
-func (q *Drains) requestNewProofs(ctx context.Context, h *handover) error {
+func (h *handover) requestNewProofs(ctx context.Context) error {
 	var lost error
-	err := q.await(ctx, renewalTime, func(s api.Status) string {
+	err := h.await(ctx, renewalTime, func(s api.Status) string {
 		if lost = h.findLost(s); lost != nil {
 			return ""
 		}
 		for _, g := range h.present(s) {
-			if g.Holder == q.Self || g.Holder == "" || !g.Held {
+			if g.Holder == h.Self || g.Holder == "" || !g.Held {
 				return "no other member holds " + g.Name
 			}
 		}
@@ -83,14 +84,14 @@ func (q *Drains) requestNewProofs(ctx context.Context, h *handover) error {
 	if err = cmp.Or(err, lost); err != nil {
 		return err
 	}
-	return q.set(ctx, h.own, arbiter.DrainSwitching)
+	return h.set(ctx, h.own, arbiter.DrainSwitching)
 }
 
 // confirmHolders waits for the proof of the nodes that hold this node's groups now.
-func (q *Drains) confirmHolders(ctx context.Context, h *handover) error {
-	err := q.awaitProofs(ctx, h, func(s api.Status) (holders []string) {
+func (h *handover) confirmHolders(ctx context.Context) error {
+	err := h.awaitProofs(ctx, func(s api.Status) (holders []string) {
 		for _, g := range h.present(s) {
-			if g.Holder != q.Self && slices.Contains(g.Members, g.Holder) {
+			if g.Holder != h.Self && slices.Contains(g.Members, g.Holder) {
 				holders = append(holders, g.Holder)
 			} else { // adverts may come from an address that names no node
 				holders = append(holders, g.Members...)
@@ -105,25 +106,25 @@ func (q *Drains) confirmHolders(ctx context.Context, h *handover) error {
 }
 
 // awaitProofs returns when all the named nodes have answered the present state of the lock with proof.
-func (q *Drains) awaitProofs(ctx context.Context, h *handover, nodes func(api.Status) []string) error {
-	req, limit := drainproof.Request{Node: q.Self, Serial: h.own.Serial}, renewalTime
+func (h *handover) awaitProofs(ctx context.Context, nodes func(api.Status) []string) error {
+	req, limit := drainproof.Request{Node: h.Self, Serial: h.own.Serial}, renewalTime
 	for began := time.Now(); ; {
-		r := q.Client.Newest()
-		s, err := q.status(ctx)
+		r := h.Client.Newest()
+		s, err := h.status(ctx)
 		if err = cmp.Or(err, h.findLost(s)); err != nil {
 			return err
 		}
-		if r.Nodes[q.Self].Drain.Serial > req.Serial {
+		if r.Nodes[h.Self].Drain.Serial > req.Serial {
 			return errors.New("an operator has released the drain lock")
 		}
 		var worst unproved
 		for _, n := range s.Nodes {
-			if n.Name == q.Self || !slices.Contains(nodes(s), n.Name) || !drainproof.IsReportedBy(r.Nodes[n.Name]) {
+			if n.Name == h.Self || !slices.Contains(nodes(s), n.Name) || !drainproof.IsReportedBy(r.Nodes[n.Name]) {
 				continue
 			}
 			report := drainproof.Answer(r.Nodes[n.Name], req)
 			if n.Silent || n.Fenced {
-				report = drainproof.Report{Result: drainproof.Failed, Why: "it is not responding"}
+				report = drainproof.Report{Result: drainproof.Failed, Why: "the daemon is not responding"}
 			}
 			limit = max(limit, renewalTime+report.Within)
 			if report.Result != drainproof.Proved && (worst.node == "" || report.Result > worst.report.Result) {
@@ -175,10 +176,10 @@ func findGroup(s api.Status, name string) api.Group {
 
 // abort moves the groups back. The node keeps the lock: the other member may look healthy again once it
 // holds nothing, and nobody would learn that its update is bad.
-func (q *Drains) abort(ctx context.Context, h *handover, cause unserved) (back []api.SwitchoverAnswer, _ *api.Error) {
+func (h *handover) abort(ctx context.Context, cause unserved) (back []api.SwitchoverAnswer, _ *api.Error) {
 	what := []string{"the command was not run: " + cause.why}
 	h.own.Failure = cause.why
-	if err := q.set(ctx, h.own, arbiter.DrainAborted); err != nil {
+	if err := h.set(ctx, h.own, arbiter.DrainAborted); err != nil {
 		what = append(what, "the failure is not recorded: "+err.Error())
 	}
 	groups := slices.DeleteFunc(slices.Clone(h.had), func(g api.Group) bool { return !switchesOver(g) })
@@ -186,7 +187,7 @@ func (q *Drains) abort(ctx context.Context, h *handover, cause unserved) (back [
 		groups[0], groups[i] = groups[i], groups[0] // its clients are waiting
 	}
 	for _, g := range groups {
-		switch moved, err := q.moveBack(ctx, g.Name, h.mayLoseSlots); {
+		switch moved, err := h.moveBack(ctx, g.Name); {
 		case err != nil:
 			what = append(what, g.Name+" did not move back: "+err.Error())
 		case moved.From != moved.To:
@@ -201,14 +202,14 @@ func (q *Drains) abort(ctx context.Context, h *handover, cause unserved) (back [
 }
 
 // moveBack switches a group over to this node, unless it comes back by a failover.
-func (q *Drains) moveBack(ctx context.Context, group string, mayLoseSlots bool) (a api.SwitchoverAnswer, err error) {
+func (h *handover) moveBack(ctx context.Context, group string) (a api.SwitchoverAnswer, err error) {
 	for attempt := 1; ; attempt++ {
 		isBack := false
 		// If the wait ends in vain, the switchover says what is in the way.
-		_ = q.await(ctx, rejoinTime, func(s api.Status) string {
+		_ = h.await(ctx, rejoinTime, func(s api.Status) string {
 			g := findGroup(s, group)
-			isBack = g.Holder == q.Self && g.Held
-			if !isBack && (g.Holder == "" || g.Holder == q.Self || g.Suspect != "" || g.Next != "") {
+			isBack = g.Holder == h.Self && g.Held
+			if !isBack && (g.Holder == "" || g.Holder == h.Self || g.Suspect != "" || g.Next != "") {
 				return group + " is moving"
 			}
 			return drain.Rejoining(s, group)
@@ -216,9 +217,9 @@ func (q *Drains) moveBack(ctx context.Context, group string, mayLoseSlots bool) 
 		if isBack {
 			return api.SwitchoverAnswer{}, nil
 		}
-		req := api.SwitchoverRequest{Group: group, To: q.Self, NoPin: true}
-		a, err = q.switchover(ctx, req, terms{mayLoseSlots: mayLoseSlots}) // no cost keeps it on a dead service
-		if err == nil || attempt == 2 {                                    // the first may cross the holder's own release
+		req := api.SwitchoverRequest{Group: group, To: h.Self, NoPin: true}
+		a, err = h.switchover(ctx, req, terms{mayLoseSlots: h.mayLoseSlots}) // not unattended: no cost may delay it
+		if err == nil || attempt == 2 {                                      // the first may cross the holder's own release
 			return a, err
 		}
 		sleep.For(ctx, time.Second)
