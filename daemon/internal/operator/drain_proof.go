@@ -218,8 +218,8 @@ func (h *handover) moveBack(ctx context.Context, group string) (a api.Switchover
 			return api.SwitchoverAnswer{}, nil
 		}
 		req := api.SwitchoverRequest{Group: group, To: h.Self, NoPin: true}
-		a, err = h.switchover(ctx, req, terms{mayLoseSlots: h.mayLoseSlots}) // no cost may delay it
-		if err == nil || attempt == 2 {                                      // the first may cross the holder's own release
+		a, err = h.switchover(ctx, req, terms{mayLoseSlots: h.mayLoseSlots})
+		if err == nil || attempt == 2 { // the first may cross the holder's own release
 			return a, err
 		}
 		sleep.For(ctx, time.Second)
