@@ -160,20 +160,16 @@ func (c *session) killSessions(ctx context.Context, which []string) (int, error)
 	case waits && n > 0:
 		return n, nil // the replica answers in a moment
 	}
-	n := 0
+	n, states := 0, map[string]string{}
 	for _, t := range f.threads {
 		if !slices.Contains(which, t["id"]) {
 			continue
 		}
-		n++
-		if t["command"] == "Killed" {
-			continue
-		}
-		if err := c.Kill(ctx, t["id"]); err != nil {
-			return n, err
+		if n++; t["command"] != "Killed" {
+			states[t["id"]] = t["state"]
 		}
 	}
-	return n, nil
+	return n, c.KillAll(ctx, states)
 }
 
 func (ro *role) UndoDemote(ctx context.Context) error {

@@ -110,8 +110,35 @@ func those(threads []thread, is func(thread) bool) []thread {
 
 // disconnect ends sessions, unless they are gone.
 func (c *Session) disconnect(ctx context.Context, threads []thread) error {
+	states := map[string]string{}
 	for _, t := range threads {
-		if err := c.Kill(ctx, t.id); err != nil {
+		states[t.id] = t.state
+	}
+	return c.KillAll(ctx, states)
+}
+
+// wakeTime is how long [Session.KillAll] waits for the end of a session that was in SLEEP().
+const wakeTime = 100 * time.Millisecond
+
+// KillAll disconnects sessions, which it takes with their states by id. All sessions in SLEEP() share
+// one mutex, and MariaDB's KILL stalls for 2 s if the previous victim still holds that. So those end one
+// after the other, and last.
+func (c *Session) KillAll(ctx context.Context, states map[string]string) error {
+	var sleepers []string
+	for id, state := range states {
+		if state == "User sleep" {
+			sleepers = append(sleepers, id)
+		} else if err := c.Kill(ctx, id); err != nil {
+			return err
+		}
+	}
+	for i, id := range sleepers {
+		for began := time.Now(); i > 0 && time.Since(began) < wakeTime; time.Sleep(time.Millisecond / 4) {
+			if gone, _ := c.IsGone(ctx, sleepers[i-1]); gone { // after an error, the KILL fails too
+				break
+			}
+		}
+		if err := c.Kill(ctx, id); err != nil {
 			return err
 		}
 	}
