@@ -32,7 +32,7 @@ func (b *bed) appSite(kind, primary string) apps.Site {
 		n, _ := lab.NodeNamed(node)
 		s.Members = append(s.Members, net.JoinHostPort(n.Addr.String(), appNodePort))
 	}
-	account := []string{"CREATE USER %s IDENTIFIED BY 'letmein'", "GRANT INSERT ON shop.* TO %s"}
+	account := []string{"CREATE USER %s IDENTIFIED BY 'letmein'", "GRANT SELECT, INSERT ON shop.* TO %s"}
 	if kind == "postgresql" {
 		s.Database, account = "postgres", []string{"CREATE USER %s PASSWORD 'letmein' IN ROLE app"}
 	}
@@ -44,8 +44,28 @@ func (b *bed) appSite(kind, primary string) apps.Site {
 	}
 	_, err := b.do(primary, statements...)
 	b.must(err)
+	s.LongQuery = b.prepareLongQuery(primary)
 	b.must(os.MkdirAll(b.file(appHost), 0o755))
 	return s
+}
+
+// prepareLongQuery returns a query that waits for an hour on every primary. With MariaDB and MySQL it waits
+// for a row that a prepared transaction has locked. No switchover waits for either of them.
+func (b *bed) prepareLongQuery(primary string) string {
+	b.t.Helper()
+	if b.isPostgreSQL() {
+		return "SELECT pg_sleep(3600)"
+	}
+	b.mustDo(primary, "CREATE TABLE shop.locked (id INT PRIMARY KEY) ENGINE=InnoDB",
+		"XA START 'lock'", "INSERT INTO shop.locked VALUES (1)", "XA END 'lock'", "XA PREPARE 'lock'")
+	const query = "SELECT id FROM shop.locked WHERE id = 1 LOCK IN SHARE MODE"
+	if _, is := b.engine.(mySQL); !is {
+		return query + " WAIT 3600"
+	}
+	for _, node := range b.servers {
+		b.mustDo(node, "SET PERSIST innodb_lock_wait_timeout = 3600")
+	}
+	return query
 }
 
 func (b *bed) onAppHost(ctx context.Context, argv ...string) *exec.Cmd {

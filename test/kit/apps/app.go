@@ -50,14 +50,13 @@ func (s Site) Start(run Runner, d Driver, r Route) (*App, error) {
 		return nil, err
 	}
 	a := &App{Driver: d, Route: r, roles: []Role{Busy, Idle, Waiting}, done: make(chan struct{})}
-	longQuery := "SELECT SLEEP(3600)"
 	if s.Kind == "postgresql" {
-		longQuery, a.roles = "SELECT pg_sleep(3600)", append(a.roles, Listening)
+		a.roles = append(a.roles, Listening)
 	}
 	first := strconv.FormatInt(firstID+started.Add(1)*idsPerApp, 10)
 	ctx, kill := context.WithCancel(context.Background())
 	a.kill = kill
-	argv := slices.Concat(program, []string{d.id, line, s.Table, first, longQuery})
+	argv := slices.Concat(program, []string{d.id, line, s.Table, first, s.LongQuery})
 	if err := a.start(ctx, run(ctx, argv...)); err != nil {
 		kill()
 		return nil, fmt.Errorf("start of %v: %w", a, err)

@@ -49,6 +49,8 @@ type Site struct {
 	User, Password, Database string
 	// Table has a column id for 64-bit numbers.
 	Table string
+	// LongQuery is what the waiting connection runs. It must last an hour, and hold up no switchover.
+	LongQuery string
 }
 
 // Accounts returns the users that must exist. Each driver has its own on each route. Otherwise one
