@@ -136,6 +136,9 @@ func (s *switchover) awaitWork(ctx context.Context, end time.Time) error {
 	ctx, cancel := context.WithDeadline(ctx, end.Add(control.CheckLimit))
 	defer cancel()
 	begun, err := s.k.o.Server.Unfinished(ctx)
+	if len(begun) > 0 {
+		s.k.o.Log.Info("the switchover waits for open transactions", "oldest", begun[0].Session)
+	}
 	for wait := newBackoff(); err == nil && len(begun) > 0; {
 		if !time.Now().Before(end) || !wait.pause(ctx) {
 			return s.whyUnfinished(begun)

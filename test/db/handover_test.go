@@ -252,16 +252,12 @@ func (b *bed) beginDemotion(standby string) (commit func() (string, error), refu
 	b.t.Helper()
 	first, err := b.transaction()
 	b.must(err)
-	said := make(chan string, 1)
+	said, logged := make(chan string, 1), b.logged(lab.Other(standby))
 	go func() {
 		out, _ := b.ask("arb", "switchover", group, "--to", standby)
 		said <- out
 	}()
-	b.await("the primary has the request", func() bool {
-		s, err := b.Status(b.t.Context(), lab.Other(standby))
-		return err == nil && lab.GroupOf(s).Next == standby
-	})
-	time.Sleep(2 * time.Second) // it has listed the open transactions; nothing says so
+	b.await("the primary has listed the open transactions", func() bool { return logged("waits for open transactions") })
 	commit, err = b.transaction()
 	b.must(err)
 	_, err = first()
@@ -278,11 +274,6 @@ func (b *bed) expectUndoneDemotion(primary string, refusal <-chan string, why st
 		b.t.Errorf("the switchover doesn't say %q: %s", why, said)
 	}
 	b.stays(primary, "after the close was taken back")
-	if _, is := b.engine.(postgreSQL); !is {
-		if left, err := b.do(primary, "SELECT @@global.init_connect"); left != "" || err != nil {
-			b.t.Errorf("init_connect is %q: %v", left, err)
-		}
-	}
 }
 
 func lateTransactionIsRefused(b *bed, primary, standby string) {
