@@ -15,8 +15,10 @@ type Admission interface {
 	Suspend(ctx context.Context)
 	// Close makes them wait too, but returns at once. It also refuses them at the node port.
 	Close()
-	// Resume undoes both.
+	// Resume undoes both. The clients that have waited log in as the server has places for them.
 	Resume()
+	// Prepare makes the same true of a new primary, whose VIPs are about to come up.
+	Prepare(ctx context.Context)
 }
 
 // openAdmission never stops a connection.
@@ -25,17 +27,21 @@ type openAdmission struct{}
 func (openAdmission) Suspend(context.Context) {}
 func (openAdmission) Close()                  {}
 func (openAdmission) Resume()                 {}
+func (openAdmission) Prepare(context.Context) {}
 
-// briefDrain is how long new connections wait for a drain, during which they could still read.
-const briefDrain = 300 * time.Millisecond
+// longestWait is how long new connections wait for a drain. Many drivers give up after 10 s, and the last
+// SYN before that leaves after 7 s. The rest of the move has the time in between.
+const longestWait = 5 * time.Second
 
 // whileSuspended runs a drain, and returns with new connections suspended if it succeeds. Logins
 // end before the drain begins, so that waiting for them doesn't lengthen the pause of the writes.
+// During a longer drain than longestWait, clients log in at this server again.
 func whileSuspended(ctx context.Context, a Admission, drain func() error) error {
+	began := time.Now()
 	a.Suspend(ctx)
 	var resumed sync.WaitGroup
 	resumed.Add(1)
-	timer := time.AfterFunc(briefDrain, func() {
+	timer := time.AfterFunc(longestWait-time.Since(began), func() {
 		defer resumed.Done()
 		a.Resume()
 	})

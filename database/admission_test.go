@@ -27,16 +27,17 @@ func (a *recordedAdmission) note(call string) {
 func (a *recordedAdmission) Suspend(context.Context) { a.note("suspend") }
 func (a *recordedAdmission) Close()                  { a.note("close") }
 func (a *recordedAdmission) Resume()                 { a.note("resume") }
+func (a *recordedAdmission) Prepare(context.Context) { a.note("prepare") }
 
-func TestNewConnectionsWaitOnlyForABriefDrain(t *testing.T) {
+func TestNewConnectionsWaitOnlyAsLongAsDriversDo(t *testing.T) {
 	for name, row := range map[string]struct {
 		takes time.Duration
 		err   error
 		want  []string
 	}{
-		"brief":           {100 * time.Millisecond, nil, []string{"suspend 0s"}},
-		"long":            {5 * time.Second, nil, []string{"suspend 0s", "resume 300ms", "suspend 5s"}},
-		"long, and fails": {5 * time.Second, errors.New("too slow"), []string{"suspend 0s", "resume 300ms"}},
+		"some seconds":    {4 * time.Second, nil, []string{"suspend 0s"}},
+		"long":            {9 * time.Second, nil, []string{"suspend 0s", "resume 5s", "suspend 9s"}},
+		"long, and fails": {9 * time.Second, errors.New("too slow"), []string{"suspend 0s", "resume 5s"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -70,8 +70,11 @@ type Probe interface {
 	// several times a second on the primary, and never beside itself.
 	Progress(ctx context.Context) (Progress, error)
 	// Sessions lists the TCP connections that have logged in, each before its client can learn of
-	// that. It is called just before some calls of Progress.
+	// that. It is called just before some calls of Progress, and when a planned move begins.
 	Sessions(ctx context.Context) ([]dbstate.Session, error)
+	// Places returns how many TCP connections the server can have in all: its limit for ordinary accounts,
+	// less the sessions on its Unix socket. It is called while clients wait for a planned move.
+	Places(ctx context.Context) (int, error)
 	// Census shows the server's clients. The primary calls it every few seconds while clients come and
 	// go. Without counters it is called in quick succession, to see a session of milliseconds.
 	Census(ctx context.Context, withCounters bool) (dbstate.Census, error)
@@ -164,8 +167,8 @@ type RoleChanger interface {
 	// minutes, beside any step. The switchover goes on if it fails.
 	Flush(ctx context.Context) error
 	// Drain makes new transactions read-only, and waits for those that have written. It aborts
-	// none. A client may be able to override it, so only Demote ends all writes.
-	// If ctx ends first, the error is that of [Work.Holds].
+	// none. The caller keeps new connections away meanwhile. A client may be able to override it, so
+	// only Demote ends all writes. If ctx ends first, the error is that of [Work.Holds].
 	Drain(ctx context.Context) error
 	// Demote sets the server read-only or shuts it down, and ends all sessions that could write.
 	// Afterwards no commit is acknowledged, not even one that waited for the standby.

@@ -45,6 +45,7 @@ func (k *Keeper) Promote(ctx context.Context, epoch uint64) error {
 	failpoint.Reach("keeper.promote.writable")
 	k.send(control.Promoted{Epoch: epoch})
 	k.promoted.send()
+	k.o.Admission.Prepare(ctx)
 	return nil
 }
 

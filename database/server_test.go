@@ -170,6 +170,7 @@ func (*server) Backlog(context.Context) (dbstate.Backlog, error) {
 }
 func (*server) Unfinished(context.Context) ([]Work, error)   { return nil, nil }
 func (*server) Jobs(context.Context) ([]dbstate.Job, error)  { return nil, nil }
+func (*server) Places(context.Context) (int, error)          { return 100, nil }
 func (*server) FeedsRewind(context.Context) (bool, error)    { return false, nil }
 func (*server) TestDisks(context.Context) error              { return nil }
 func (*server) Flush(context.Context) error                  { return nil }

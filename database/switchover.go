@@ -140,6 +140,7 @@ func (s *switchover) demoteOrUndo(ctx context.Context, epoch uint64) error {
 	}
 	if s.forced() { // a server that ends can't be drained
 		k.o.Log.Warn("the handover can't wait any longer; disconnecting clients", "reason", err)
+		k.o.Admission.Suspend(ctx) // a long drain has let clients in again
 		last, cancel := context.WithTimeout(ctx, 2*killLimit)
 		defer cancel()
 		k.o.Admission.Close()

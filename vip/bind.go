@@ -92,6 +92,7 @@ func (k *Kernel) takeDown(groups []*group) error {
 		subjects = append(subjects, g.subjects...)
 		k.ports.endSuspension(g)
 		defer k.guard.Ports().PassSYNs(g.name) // a refusal ends only after the guard has closed
+		defer k.ports.endQueue(g)
 	}
 	return blame(groups, errors.Join(
 		k.shut(subjects),

@@ -26,6 +26,8 @@ type ClientObserver interface {
 	Announced(addrs []netip.Addr)
 	// Waiting is called for each connection attempt that [ServerPort.Suspend] makes wait.
 	Waiting(Connection)
+	// Expected lists the attempts that have lately waited for some VIPs on any node, oldest first.
+	Expected(vips []netip.Addr) []Connection
 	// Stranded is asked just before a permit expires. It reports whether the next holder can't learn
 	// of a connection, which is then reset while the guard still lets the reset pass.
 	Stranded(Connection) bool
@@ -37,6 +39,8 @@ type Suspension struct {
 	NodePort bool
 	// ExceptLocal lets this node's own programs connect.
 	ExceptLocal bool
+	// Queue keeps the attempts, so that [ServerPort.Resume] can let them in one by one.
+	Queue bool
 }
 
 // rescanTime is the longest time between two scans. Only closed connections can be missed for that long.

@@ -35,16 +35,19 @@ var firewalls = map[string]func(*stage){
 type clientEvents struct {
 	announced chan []netip.Addr
 	waiting   chan Connection
+	expected  *[]Connection
 }
 
 func observe(k *Kernel) clientEvents {
-	e := clientEvents{make(chan []netip.Addr, 100), make(chan Connection, 100)}
+	e := clientEvents{make(chan []netip.Addr, 100), make(chan Connection, 100), new([]Connection)}
 	k.Clients().Observe(e)
 	return e
 }
 
 func (e clientEvents) Announced(addrs []netip.Addr) { e.announced <- addrs }
 func (e clientEvents) Waiting(c Connection)         { e.waiting <- c }
+
+func (e clientEvents) Expected([]netip.Addr) []Connection { return *e.expected }
 
 // Stranded is true for the clients of port 81.
 func (clientEvents) Stranded(c Connection) bool { return c.Local.Port() == 81 }
@@ -196,7 +199,9 @@ func TestClientsThatWaitedConnectAtOnce(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	ends := map[string]func(*stage, *Kernel, []Connection){
-		"the move is cancelled": func(s *stage, k *Kernel, _ []Connection) { s.must(k.ServerPort("db", heldPort).Resume()) },
+		"the move is cancelled": func(s *stage, k *Kernel, _ []Connection) {
+			s.must(k.ServerPort("db", heldPort).Resume(nil))
+		},
 		"the move succeeds": func(s *stage, k *Kernel, waiting []Connection) {
 			s.inside(s.nodeFile, func() { s.must(k.ServerPort("db", heldPort).Disconnect()) })
 			s.must(k.Unbind("db"))
@@ -261,25 +266,26 @@ func TestASuspensionStopsOnlyNewConnectionsToOnePort(t *testing.T) {
 	s.must(s.attempt(vip4, heldPort, patience)) // the suspension has ended with its daemon
 }
 
-func TestOnlyANewClientIsLoggingIn(t *testing.T) {
+func TestOnlyANewClientIsANewcomer(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	s := newStage(t)
 	k := s.kernel()
 	s.takeOver(k)
-	loggingIn := func() (is bool) {
-		s.inside(s.nodeFile, func() { is = k.ServerPort("db", heldPort).LoggingIn() })
-		return is
+	newcomers := func() (all []Newcomer) {
+		s.inside(s.nodeFile, func() { all = k.ServerPort("db", heldPort).Newcomers() })
+		return all
 	}
-	within(t, patience, "a new client is logging in", func() bool {
-		s.connect(s.clientFile, vip4, heldPort)
-		return loggingIn()
-	})
+	s.connect(s.clientFile, netip.MustParseAddr("10.99.0.1"), heldPort)
+	s.must(s.connect(s.clientFile, vip4, heldPort).server.Close()) // its client keeps it open
 	busy := s.connect(s.clientFile, vip4, heldPort)
-	within(t, patience, "neither an idle nor a busy client is", func() bool {
+	if all := newcomers(); len(all) != 1 || all[0].Remote.String() != busy.client.LocalAddr().String() {
+		t.Errorf("the newcomers are %v, want %v", all, busy.client.LocalAddr())
+	}
+	within(t, patience, "a busy client is none", func() bool {
 		_, err := busy.client.Write([]byte("x"))
 		s.must(err)
-		return !loggingIn()
+		return len(newcomers()) == 0
 	})
 }
 
@@ -294,7 +300,7 @@ func TestASuspensionEndsEvenAfterALateRenewal(t *testing.T) {
 	k.groups.byName["db"].openUntil = 0 // as just before the permit ends
 	k.mu.Unlock()
 	s.bind(k, "db", time.Minute)
-	s.must(k.ServerPort("db", heldPort).Resume())
+	s.must(k.ServerPort("db", heldPort).Resume(nil))
 	s.must(s.attempt(vip4, heldPort, patience))
 }
 

@@ -162,6 +162,7 @@ func (k *Kernel) dial(o Options) (err error) {
 		log: o.Log, rules: k.guard.Ports(), sockets: sockets, tickler: tickler,
 		byGroup: maps.Clone(o.Ports), responders: map[*group]context.CancelFunc{}, suspensions: map[*group]*suspension{},
 		requests: map[uint16]*conns.Requests{}, cannotStop: map[uint16]error{},
+		queues: map[*group]*queue{}, syns: map[uint16]*conns.Requests{},
 	}
 	for _, port := range slices.Compact(slices.Sorted(maps.Values(o.Ports))) {
 		if r, err := conns.DialRequests(port); opened(r, err) {

@@ -30,7 +30,9 @@ type portControl struct {
 
 	responders  map[*group]context.CancelFunc // each stops the ICMP replies of one refusal
 	suspensions map[*group]*suspension
-	running     sync.WaitGroup // the goroutines of both
+	queues      map[*group]*queue
+	syns        map[uint16]*conns.Requests // by port; the first queue opens it
+	running     sync.WaitGroup             // the goroutines of responders, suspensions and queues
 }
 
 func (p *portControl) hold(g *group, port uint16) error { return p.rules.Hold(port, ipsOf(g.addrs)) }
@@ -128,7 +130,7 @@ func (p *portControl) refuse(g *group, port uint16) error {
 	p.responders[g] = cancel
 	return errors.Join(
 		unreachable.Start(ctx, &p.running, slices.DeleteFunc(slices.Clone(addrs), subject.IsNodePort), port),
-		p.rules.DropSYNs(g.name, addrs, port),
+		p.rules.DropSYNs(g.name, addrs, port, guard.AllSenders),
 		p.sockets.Reset(addrs, port),
 	)
 }
@@ -161,7 +163,7 @@ func (p *portControl) stopResponder(g *group) {
 	}
 }
 
-// stopResponders stops all of those, and waits for their goroutines.
+// stopResponders stops all of those and the queues, and waits for their goroutines.
 func (p *portControl) stopResponders() {
 	for g := range p.suspensions {
 		p.stopResponder(g)
@@ -169,5 +171,12 @@ func (p *portControl) stopResponders() {
 	for g := range p.responders {
 		p.stopResponder(g)
 	}
+	for g := range p.queues {
+		p.endQueue(g)
+	}
 	p.running.Wait()
+	for port, syns := range p.syns {
+		syns.Close()
+		delete(p.syns, port)
+	}
 }

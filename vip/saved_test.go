@@ -65,6 +65,7 @@ func TestASavedRulesetLoads(t *testing.T) {
 			s.must(screenOf(k).Pass([]screen.Request{{From: both[0], Sequence: 4_000_000_000}}))
 			s.must(screenOf(k).Screen(all))
 			must(k.WatchStandby("db", netip.MustParseAddrPort("10.99.0.2:40000"), time.Minute))
+			s.suspend(k, Suspension{Queue: true})
 			s.inside(s.nodeFile, func() { _ = k.Refuse("db", 3306) })
 			if rules := s.onNode("nft", "list", "ruleset"); !strings.Contains(rules, "log group 5432") {
 				t.Fatalf("the ruleset has no screen:\n%s", rules)

@@ -6,14 +6,17 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/solevip/solevip/vip/internal/conns"
+	"github.com/solevip/solevip/vip/internal/guard"
 	"github.com/solevip/solevip/vip/internal/subject"
 	"github.com/solevip/solevip/vip/internal/unreachable"
 )
 
-// ServerPort controls the connections to one TCP port of a group during a planned move. Its methods
-// do nothing while the group is down. Call them in the network namespace that the Kernel was opened in.
+// ServerPort controls the connections to one TCP port of a group during a planned move. Except for
+// Prepare, its methods do nothing while the group is down. Call them in the network namespace that the
+// Kernel was opened in.
 //
 // New connections wait because the guard drops their SYNs. TCP would repeat those only after a
 // second, so the node that serves the addresses next tickles the clients.
@@ -75,26 +78,61 @@ func (p ServerPort) suspend(g *group, s Suspension) (err error) {
 			}
 		})
 	}
-	if s.ExceptLocal {
-		return errors.Join(err, ports.rules.DropRemoteSYNs(g.name, addrs, p.port))
+	queued := s.Queue && p.tryQueue(g, vips) != nil
+	from := guard.AllSenders
+	switch {
+	case queued && !s.NodePort && s.ExceptLocal:
+		return err
+	case queued && !s.NodePort:
+		from = guard.LocalSenders
+	case s.ExceptLocal:
+		from = guard.RemoteSenders
 	}
-	return errors.Join(err, ports.rules.DropSYNs(g.name, addrs, p.port))
+	return errors.Join(err, ports.rules.DropSYNs(g.name, addrs, p.port, from))
+}
+
+// tryQueue returns nil if the kernel can't copy SYNs. The clients then depend on their own timers.
+func (p ServerPort) tryQueue(g *group, vips []netip.Addr) *queue {
+	if len(vips) == 0 {
+		return nil
+	}
+	q, err := p.startQueue(g, vips)
+	if err != nil {
+		p.k.ports.endQueue(g)
+		p.k.ports.log.Warn("can't queue the clients that wait in a planned move; they may all log in at once",
+			"group", g.name, "error", err, "needs", "CONFIG_NFT_LOG")
+		return nil
+	}
+	return q
 }
 
 func vipsOf(g *group) []netip.Addr { return slices.DeleteFunc(ipsOf(g.allowed), subject.IsNodePort) }
 
-// LoggingIn reports whether a client of the VIPs has only just connected, and may still be logging in.
-func (p ServerPort) LoggingIn() bool {
-	var vips []netip.Addr
-	_ = p.k.ifUp(p.group, func(g *group) error { vips = vipsOf(g); return nil })
-	return len(vips) > 0 && conns.LoggingIn(vips, p.port)
+// Newcomer is a connection to a VIP that has sent no more than a login and a few requests.
+type Newcomer struct {
+	Remote netip.AddrPort
+	Silent time.Duration // since the client last sent data
+	Idle   time.Duration // since either end did
 }
 
-// Resume undoes Suspend. The clients that have waited connect at once.
-func (p ServerPort) Resume() error { return p.k.clients.Tickle(p.resume()) }
+// Newcomers lists the clients that may still be logging in.
+func (p ServerPort) Newcomers() (all []Newcomer) {
+	var vips []netip.Addr
+	if _ = p.k.ifUp(p.group, func(g *group) error { vips = vipsOf(g); return nil }); len(vips) == 0 {
+		return nil
+	}
+	for _, c := range conns.Newcomers(vips, p.port) {
+		all = append(all, Newcomer{c.Remote, c.Silent, c.Idle})
+	}
+	return all
+}
 
-// resume also works while the guard is closed, because a late renewal may open it again.
-func (p ServerPort) resume() (waiting []Connection) {
+// Resume undoes Suspend. The clients of a queue connect as soon as the server has places for them.
+func (p ServerPort) Resume(places Places) error { return p.k.clients.Tickle(p.resume(places)) }
+
+// resume returns the attempts that no queue has. It also works while the guard is closed, because a late
+// renewal may open it again.
+func (p ServerPort) resume(places Places) (waiting []Connection) {
 	p.k.mu.Lock()
 	defer p.k.mu.Unlock()
 	p.k.ports.rules.PassSYNs(p.group)
@@ -103,7 +141,40 @@ func (p ServerPort) resume() (waiting []Connection) {
 		waiting = s.all()
 		p.k.ports.stopResponder(g)
 	}
+	if q := p.k.ports.queues[g]; q != nil {
+		q.release(places, waiting)
+		waiting = slices.DeleteFunc(waiting, q.has)
+	}
 	return waiting
+}
+
+const (
+	// Without a queue, waiting clients may take one in fewWaiting of a server's places.
+	fewWaiting = 4
+	// prepareTime is how long the VIP waits for that number. Without it, the clients are queued.
+	prepareTime = 20 * time.Millisecond
+)
+
+// Prepare is called on the next holder before [Kernel.Bind]. If many clients have waited for the move,
+// they will connect only as fast as the server has places for them.
+func (p ServerPort) Prepare(ctx context.Context, places Places) {
+	g, observer := p.k.groups.byName[p.group], p.k.clients.observer.Load()
+	if g == nil || observer == nil {
+		return
+	}
+	vips := slices.DeleteFunc(ipsOf(g.addrs), subject.IsNodePort)
+	expected := (*observer).Expected(vips)
+	if len(expected) == 0 {
+		return
+	}
+	if n, err := askPlaces(ctx, places, prepareTime); err == nil && len(expected) <= n/fewWaiting {
+		return
+	}
+	p.k.mu.Lock()
+	defer p.k.mu.Unlock()
+	if q := p.tryQueue(g, vips); q != nil {
+		q.release(places, expected)
+	}
 }
 
 // Disconnect resets the connections. New ones wait at a VIP, and are refused at a node port.

@@ -10,6 +10,8 @@ type Session struct {
 	Port uint16
 	// Exempt says that it replicates, or has logged in with one of solevip's accounts.
 	Exempt bool
+	// Running says that its client waits for a reply.
+	Running bool
 	// Writes says that its running statement may commit, and that a cancel could end that wait.
 	Writes bool
 }

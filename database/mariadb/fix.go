@@ -22,7 +22,7 @@ func (re *replication) Fix(ctx context.Context) error {
 		if f.waitsAsReplica() {
 			err = errors.Join(err, re.db.setSemiSync(ctx, false))
 		}
-		err = errors.Join(err, c.setRowFormat(ctx, f), c.fixWriteBlock(ctx, f))
+		err = errors.Join(err, c.setRowFormat(ctx, f), c.fixWriteBlock(ctx, f), c.RemoveOldGate(ctx, f.set))
 		err = errors.Join(err, re.optionFile.certificate(re.host, f).fix(ctx, c, f))
 		err = errors.Join(err, re.optionFile.fixInstruments(ctx, f))
 		return errors.Join(err, re.fixApplier(ctx, c, f), re.fixAccount(ctx, c, f),

@@ -47,7 +47,7 @@ var (
 		log_bin log_bin_index log_replica_updates sync_binlog sync_relay_log innodb_flush_log_at_trx_commit innodb_doublewrite
 		replica_skip_errors replica_exec_mode replica_net_timeout binlog_expire_logs_seconds binlog_error_action event_scheduler offline_mode
 		log_bin_basename relay_log_basename innodb_log_group_home_dir max_connections relay_log_recovery
-		ssl_ca ssl_cert ssl_key`)
+		ssl_ca ssl_cert ssl_key init_connect`)
 	pluginVariables = selectVariables(pluginNames)
 )
 

@@ -18,6 +18,7 @@ func (r *replication) Fix(ctx context.Context) error {
 	}
 	return r.db.with(ctx, func(c session, f facts) error {
 		err := errors.Join(r.evictForeign(ctx, c, f), c.fixRelayRecovery(ctx, f), r.db.fixCertificate(ctx, c, f))
+		err = errors.Join(err, c.RemoveOldGate(ctx, f.set))
 		for _, setting := range rules {
 			if p, broken := setting.check(f); broken && p.Fixable {
 				err = errors.Join(err, c.Exec(ctx, setting.statement()))

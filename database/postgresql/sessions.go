@@ -15,6 +15,7 @@ import (
 const sessionsQuery = `SELECT host(client_addr) AS address, client_port AS port,
 	pg_get_userbyid(usesysid) = '` + hba.Account + `' OR backend_type = 'walsender'
 		AND (datid IS NULL OR pid IN (SELECT pid FROM pg_stat_get_wal_senders() WHERE state <> 'startup')) AS exempt,
+	state NOT LIKE 'idle%' AS running,
 	wait_event = 'SyncRep' OR backend_xid IS NOT NULL OR state NOT LIKE 'idle%'
 		AND (state <> 'active' OR query !~* '^\s*(select|show)\M[^;]*;?\s*$') AS writes
 	FROM pg_stat_get_activity(NULL) WHERE client_addr IS NOT NULL AND usesysid IS NOT NULL`
@@ -31,7 +32,26 @@ func (p *probe) Sessions(ctx context.Context) (all []dbstate.Session, err error)
 		port, _ := strconv.ParseUint(r["port"], 10, 16)
 		all = append(all, dbstate.Session{
 			Addr: addr.Unmap(), Port: uint16(port), Exempt: r["exempt"] == "t", Writes: r["writes"] == "t",
+			Running: r["running"] == "t",
 		})
 	}
 	return all, err
+}
+
+const placesQuery = `SELECT current_setting('max_connections')::int
+	- current_setting('superuser_reserved_connections')::int
+	- coalesce(current_setting('reserved_connections', true)::int, 0) - count(*) AS places
+	FROM pg_stat_get_activity(NULL) WHERE backend_type = 'client backend' AND client_addr IS NULL`
+
+func (p *probe) Places(ctx context.Context) (int, error) {
+	c, err := p.conns.takeIdle(ctx, p.conns.polls)
+	if err != nil {
+		return 0, err
+	}
+	defer c.Close()
+	r, err := c.Row(ctx, placesQuery)
+	if err != nil {
+		return 0, err
+	}
+	return strconv.Atoi(r["places"])
 }

@@ -84,6 +84,7 @@ type options struct {
 	third             bool  // db3 is a member, too
 	rebuilds          bool  // rebuild_on_missing_log is on, and each node notes its events "rebuild" in a file
 	moderate          bool  // the clients are those of the soak
+	fewPlaces         bool  // max_connections is 30
 	names             bool  // the servers know all machines by name, and show names for addresses
 	ownDisks          bool  // each member's data lie on a file system that a scenario can fill
 	archive           bool  // PostgreSQL archives its log, and restores from the archive

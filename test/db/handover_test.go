@@ -257,7 +257,7 @@ func (b *bed) beginDemotion(standby string) (commit func() (string, error), refu
 		out, _ := b.ask("arb", "switchover", group, "--to", standby)
 		said <- out
 	}()
-	b.await("the primary has listed the open transactions", func() bool { return logged("waits for open transactions") })
+	b.await("the open transactions are listed", func() bool { return logged("waits for open transactions") })
 	commit, err = b.transaction()
 	b.must(err)
 	_, err = first()

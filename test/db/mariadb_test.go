@@ -102,6 +102,9 @@ slave_net_timeout = 10`
 }
 
 func (mariaDB) optional(o options) (settings string) {
+	if o.fewPlaces {
+		settings += "\nmax_connections = 30"
+	}
 	if o.names {
 		settings += "\nskip_name_resolve = OFF"
 	}

@@ -161,6 +161,9 @@ func (postgreSQL) promise() string {
 
 // optional has the archive in a directory that a scenario links to one that the machines share.
 func (postgreSQL) optional(o options) (settings string) {
+	if o.fewPlaces {
+		settings += "\nmax_connections = 30"
+	}
 	if o.names {
 		settings += "\nlog_hostname = on"
 	}

@@ -121,6 +121,7 @@ func (*statements) Backlog(context.Context) (dbstate.Backlog, error) {
 
 func (*statements) Trim(context.Context, string) error           { return nil }
 func (*statements) Flush(context.Context) error                  { return nil }
+func (*statements) Places(context.Context) (int, error)          { return 100, nil }
 func (*statements) FeedsRewind(context.Context) (bool, error)    { return false, nil }
 func (*statements) CheckReplace(context.Context) (string, error) { return "", nil }
 func (*statements) KillCommand() string                          { return "" }

@@ -183,6 +183,13 @@ func (k *Keeper) Waiting(c Connection) {
 	k.wakeSenders()
 }
 
+// Expected lists the attempts that are waiting for some VIPs, oldest first.
+func (k *Keeper) Expected(vips []netip.Addr) []Connection {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.waiting.at(time.Now(), set.Of(vips))
+}
+
 // Stranded reports whether no successor knows of a connection, and none can be reached.
 func (k *Keeper) Stranded(c Connection) bool {
 	k.mu.Lock()
@@ -198,7 +205,7 @@ const lingerTime = 500 * time.Millisecond
 // will send their SYNs here until the next holder has announced the VIP.
 func (k *Keeper) Linger() {
 	k.mu.Lock()
-	k.waiting.expire(time.Now())
+	k.waiting.expire(time.Now(), waitTime)
 	needed := len(k.waiting) > 0 && len(k.senders) > 0
 	k.mu.Unlock()
 	if needed {

@@ -368,6 +368,20 @@ func TestAWaitingSYNIsTickledOnceByTheNextHolder(t *testing.T) {
 	})
 }
 
+func TestTheNextHolderExpectsEachClientThatStillWaits(t *testing.T) {
+	inCluster(t, func(a, b, _ *member) {
+		for _, n := range []int{1, 2, 3, 2} { // the first has given up by the end, and the second repeats its SYN
+			a.keeper.Waiting(client(vip, n))
+			a.keeper.Waiting(client(otherVIP, n))
+			time.Sleep(1500 * time.Millisecond)
+		}
+		want := []Connection{client(vip, 2), client(vip, 3)}
+		if got := b.keeper.Expected([]netip.Addr{vip}); !slices.Equal(got, want) {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	})
+}
+
 func TestADaemonLingersOnlyForWaitingClients(t *testing.T) {
 	inCluster(t, func(a, _, _ *member) {
 		for _, want := range []time.Duration{0, lingerTime} {

@@ -152,6 +152,8 @@ const (
 	maxAttempts = 1 << 14
 	// After attemptTime a client has repeated its SYN, and a tickle no longer hurries it.
 	attemptTime = 2 * time.Second
+	// waitTime is how long a client may wait without repeating its SYN, within the usual timeout of 10 s.
+	waitTime = 5 * time.Second
 )
 
 // attempts are the recent connection attempts that wait, oldest first.
@@ -162,23 +164,34 @@ type attempt struct {
 	at time.Time
 }
 
+// add forgets the oldest attempt if the list is full.
 func (a *attempts) add(now time.Time, c Connection) {
-	if a.expire(now); len(*a) < maxAttempts {
-		*a = append(*a, attempt{c, now})
-	}
+	a.expire(now, waitTime)
+	*a = append((*a)[max(0, len(*a)+1-maxAttempts):], attempt{c, now})
 }
 
-func (a *attempts) expire(now time.Time) {
-	for len(*a) > 0 && now.Sub((*a)[0].at) >= attemptTime {
+func (a *attempts) expire(now time.Time, after time.Duration) {
+	for len(*a) > 0 && now.Sub((*a)[0].at) >= after {
 		*a = (*a)[1:]
 	}
 }
 
-// take removes the attempts at some VIPs, and returns them.
+// at lists the attempts at some VIPs, each once.
+func (a *attempts) at(now time.Time, addrs map[netip.Addr]bool) (all []Connection) {
+	a.expire(now, waitTime)
+	listed := map[Connection]bool{}
+	for _, w := range *a {
+		if addrs[w.Local.Addr()] && !listed[w.Connection] {
+			all, listed[w.Connection] = append(all, w.Connection), true
+		}
+	}
+	return all
+}
+
+// take removes the attempts at some VIPs, and returns those that a tickle may hurry.
 func (a *attempts) take(now time.Time, addrs map[netip.Addr]bool) (all []Connection) {
-	a.expire(now)
 	*a = slices.DeleteFunc(*a, func(w attempt) bool {
-		if addrs[w.Local.Addr()] {
+		if addrs[w.Local.Addr()] && now.Sub(w.at) < attemptTime {
 			all = append(all, w.Connection)
 		}
 		return addrs[w.Local.Addr()]

@@ -117,7 +117,7 @@ func (s *sender) hasNews() bool {
 
 // dropOutdated matters for claims: a late one would take the list of a later holder.
 func (s *sender) dropOutdated() {
-	s.waiting.expire(time.Now())
+	s.waiting.expire(time.Now(), attemptTime)
 	for vip := range s.claims {
 		if !s.k.o.Kernel.Serves(vip) {
 			delete(s.claims, vip)

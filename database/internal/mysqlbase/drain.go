@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/solevip/solevip/database"
@@ -81,10 +80,10 @@ const (
 )
 
 // Drain does the work of [database.Driver.Drain], and ends with shut, which makes the server
-// read-only. That alone would fail the commit of each transaction that is idle.
+// read-only. That alone would fail the commit of each transaction that is idle. So Drain first waits
+// for those, and disconnects the sessions that could begin another.
 func (m Mover) Drain(ctx context.Context, c *Session, shut func() error) error {
 	d := &drain{Mover: m, c: c}
-	defer d.openGate(ctx)
 	for attempt := 1; ; attempt++ {
 		if err := d.awaitWork(ctx); err != nil {
 			if ctx.Err() != nil && len(d.begun) > 0 {
@@ -107,9 +106,9 @@ type drain struct {
 	Mover
 	c     *Session
 	begun []database.Work // is waited for
-
-	gated  bool
-	onInit string // the operator's init_connect
+	// present has the sessions from when the dismissals began, and whether each has had its turn. Later
+	// ones have passed the suspension, and would only come back if they were disconnected.
+	present map[string]bool
 }
 
 func (d *drain) awaitWork(ctx context.Context) error {
@@ -124,42 +123,64 @@ func (d *drain) awaitWork(ctx context.Context) error {
 		d.Host.o.Log.Warn("the switchover terminates a long-running read, which may be a dump", "session", t.String())
 	}
 	thinks := func(t thread) bool { return t.idle() && t.work() != nil }
-	for began := time.Now(); len(d.begun) > 0 || !d.gated && slices.ContainsFunc(clients, thinks); {
-		gates := !d.gated && (time.Since(began) > briefWork || slices.ContainsFunc(clients, thinks))
-		if gates {
-			err = d.closeGate(ctx)
-		} else if d.gated {
-			err = d.dismiss(ctx, clients)
+	for began := time.Now(); len(d.begun) > 0 || d.present == nil && slices.ContainsFunc(clients, thinks); {
+		if d.present == nil && (time.Since(began) > briefWork || slices.ContainsFunc(clients, thinks)) {
+			d.present = map[string]bool{}
+			for _, t := range clients {
+				d.present[t.id] = false
+			}
 		}
-		if err != nil {
-			return err
+		if d.present != nil {
+			if err := d.dismiss(ctx, clients); err != nil {
+				return err
+			}
 		}
-		if !gates {
-			time.Sleep(min(time.Since(began)/2, drainPause))
-		}
+		time.Sleep(min(time.Since(began)/2, drainPause))
 		if _, clients, err = d.Host.threads(ctx, d.c); err != nil {
 			return err
 		}
 		open := workOf(clients)
-		if gates { // all that began before the gate was closed may end
-			d.begun = open
-		}
-		d.begun = slices.DeleteFunc(slices.Clone(d.begun), func(w database.Work) bool { return !slices.Contains(open, w) })
+		d.begun = slices.DeleteFunc(d.begun, func(w database.Work) bool { return !slices.Contains(open, w) })
+		d.giveTurns(clients)
 	}
 	return nil
 }
 
+// giveTurns waits for the first work of each session that is present. A session that was running a
+// statement when the dismissals began may have written since, and can't know that it came too late.
+func (d *drain) giveTurns(clients []thread) {
+	for _, w := range workOf(those(clients, d.hasTurn)) {
+		if !slices.Contains(d.begun, w) {
+			d.begun = append(d.begun, w)
+		}
+	}
+	for _, t := range those(clients, d.hasTurn) {
+		d.present[t.id] = t.work() != nil
+	}
+}
+
+func (d *drain) hasTurn(t thread) bool {
+	had, present := d.present[t.id]
+	return present && !had
+}
+
 // strays are the clients that could begin another transaction, or have done so. A query runs
-// on, and so does a brief write: its client would not learn whether it was committed.
+// on, and so does a brief write: its client would not learn whether it was committed. A later
+// session is one only while its statement would keep the server from being read-only.
 func (d *drain) strays(clients []thread) []thread {
+	d.giveTurns(clients)
 	return those(clients, func(t thread) bool {
 		awaited := slices.ContainsFunc(d.begun, func(w database.Work) bool { return slices.Contains(t.work(), w) })
-		brief := t.busy == 0 && t.awaitedLock() == "" && changes.MatchString(t.statement)
+		writes := changes.MatchString(t.statement)
+		brief := t.busy == 0 && t.awaitedLock() == "" && writes
+		if _, present := d.present[t.id]; !present && (!writes || t.busy == 0) {
+			return false
+		}
 		return !awaited && !brief && t.command != "Killed" && (t.idle() || t.work() != nil)
 	})
 }
 
-// dismiss disconnects the strays. When they connect again, they wait at the gate.
+// dismiss disconnects the strays. When they connect to a VIP again, they wait for the next primary.
 func (d *drain) dismiss(ctx context.Context, clients []thread) error {
 	if d.PauseCommits == nil || len(d.strays(clients)) == 0 {
 		return d.c.disconnect(ctx, d.strays(clients))
@@ -180,86 +201,6 @@ func (d *drain) dismiss(ctx context.Context, clients []thread) error {
 		return nil
 	}
 	return err
-}
-
-// gate has a new session wait for a lock before its first statement. The lock ends with its
-// holder's connection, so a daemon that dies keeps nobody out. Administrators skip init_connect.
-const (
-	gateLock = "'solevip.closing'"
-	gate     = "DO IF(LEFT(USER(), 8) = 'solevip_', 0, GET_LOCK(" + gateLock + ", 3600) + RELEASE_LOCK(" + gateLock + "))"
-)
-
-// OwnStatement ends each other statement that solevip puts before the operator's in init_connect or
-// init_slave. Such a statement has no semicolon.
-const OwnStatement = " /* solevip */"
-
-var ownStatements = regexp.MustCompile(`^([^;]*` + regexp.QuoteMeta(OwnStatement) + `(; |$))+`)
-
-// OperatorsPart returns init_connect or init_slave without any of solevip's statements.
-func OperatorsPart(text string) string { return ownStatements.ReplaceAllString(withoutGate(text), "") }
-
-// AddStatement puts a statement before those in init_connect or init_slave, unless it is there.
-func (c *Session) AddStatement(ctx context.Context, variable, statement string) error {
-	return c.editStatements(ctx, variable, func(list string) string {
-		if strings.Contains(list, statement) {
-			return list
-		}
-		return strings.TrimSuffix(statement+"; "+list, "; ")
-	})
-}
-
-// RemoveStatement undoes [Session.AddStatement].
-func (c *Session) RemoveStatement(ctx context.Context, variable, statement string) error {
-	return c.editStatements(ctx, variable, func(list string) string {
-		before, after, _ := strings.Cut(list, statement)
-		if after == "" && before != list {
-			return strings.TrimSuffix(before, "; ")
-		}
-		return before + strings.TrimPrefix(after, "; ")
-	})
-}
-
-// editStatements reads the variable itself, because the server's lists cut long values off.
-func (c *Session) editStatements(ctx context.Context, variable string, edit func(string) string) error {
-	row, err := c.Row(ctx, "SELECT @@global."+variable+" AS list")
-	if list := edit(row["list"]); err == nil && list != row["list"] {
-		return c.Exec(ctx, "SET GLOBAL "+variable+" = ?", list)
-	}
-	return err
-}
-
-// withoutGate returns init_connect as it is outside a drain.
-func withoutGate(text string) string { return strings.TrimPrefix(strings.TrimPrefix(text, gate), "; ") }
-
-func (d *drain) closeGate(ctx context.Context) error {
-	row, err := d.c.Row(ctx, "SELECT @@global.init_connect AS statements, GET_LOCK("+gateLock+", 1) AS locked")
-	if err != nil {
-		d.c.spent = true // it may have got the lock
-		return err
-	}
-	d.gated, d.onInit = true, withoutGate(row["statements"])
-	return d.c.Exec(ctx, "SET GLOBAL init_connect = ?", strings.TrimSuffix(gate+"; "+d.onInit, "; "))
-}
-
-func (d *drain) openGate(ctx context.Context) {
-	if !d.gated {
-		return
-	}
-	ctx, cancel := Soon(context.WithoutCancel(ctx), 2*time.Second)
-	defer cancel()
-	restore := func(c *Session) error { return c.Exec(ctx, "SET GLOBAL init_connect = ?", d.onInit) }
-	if d.c.Exec(ctx, "DO RELEASE_LOCK("+gateLock+")") == nil && restore(d.c) == nil {
-		return
-	}
-	d.c.spent = true // the lock ends with it
-	c, err := d.Host.Session(ctx)
-	if err == nil {
-		defer c.Close()
-		err = restore(c)
-	}
-	if err != nil {
-		d.Host.o.Log.Info("could not remove solevip's statement from init_connect; it has no effect on clients", "error", err)
-	}
 }
 
 // DemoteOrKill calls [demote.OrKill] for this server, unless its process has ended.

@@ -51,6 +51,7 @@ func (h *Host) LoginProblems(set, counts map[string]string, threads []map[string
 	slow = slow || time.Since(h.kept.slowAt) < warningLasts || h.kept.loginLasts()
 	h.kept.mu.Unlock()
 	rejected, _ := h.login.rejection()
+	out = oldGateProblems(set)
 	if l := h.LastLogin(); l.Code() != "" {
 		out = append(out, l.Problem())
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/netip"
 	"regexp"
+	"strconv"
 	"strings"
 
 	"github.com/solevip/solevip/database/dbstate"
@@ -29,6 +30,28 @@ func (h *Host) Sessions(ctx context.Context) ([]dbstate.Session, error) {
 	return all, err
 }
 
+// Places implements [database.Probe].
+func (h *Host) Places(ctx context.Context) (int, error) {
+	c, err := h.Watch(ctx)
+	if err != nil {
+		return 0, err
+	}
+	defer c.Close()
+	server, err := c.Row(ctx, "SELECT @@global.max_connections AS most")
+	if err != nil {
+		return 0, err
+	}
+	most, _ := strconv.Atoi(server["most"])
+	places := h.operatorsLimit(most)
+	list, err := c.Rows(ctx, "SHOW PROCESSLIST")
+	for _, s := range list {
+		if s["host"] == "localhost" { // a TCP session has a port
+			places--
+		}
+	}
+	return places, err
+}
+
 var readStatement = regexp.MustCompile(`(?i)^\s*(select|show)\b[^;]*;?\s*$`)
 
 // loggedIn picks the TCP sessions from a process list. A session shows its user before its client
@@ -43,7 +66,7 @@ func loggedIn(list []map[string]string, cancels bool, member string) (all []dbst
 		writes := s["info"] != "" && !readStatement.MatchString(s["info"]) || AwaitsAck(s) || inCommit(s)
 		is := dbstate.Session{
 			Exempt: s["user"] == Account || s["user"] == member || strings.HasPrefix(s["command"], "Binlog Dump"),
-			Writes: cancels && runsStatement(s) && writes,
+			Writes: cancels && runsStatement(s) && writes, Running: s["command"] == "Connect" || s["info"] != "",
 		}
 		if known {
 			is.Port = port

@@ -40,6 +40,9 @@ const connected = 1<<1 | 1<<2 | 1<<synReceived | 1<<4 | 1<<5 | 1<<8 | 1<<9 | 1<<
 
 const synReceived, listening = 3, 10
 
+// closed are the states of sockets that have sent their FIN.
+const closed = 1<<4 | 1<<5 | 1<<6 | 1<<9 | 1<<11
+
 // Socket is one with a peer. Its process may have ended.
 type Socket struct {
 	Local, Remote netip.AddrPort
@@ -53,6 +56,10 @@ type Socket struct {
 	Requests uint32
 	// Idle is the time since it last sent or received data.
 	Idle time.Duration
+	// Silent is the time since it last received data.
+	Silent time.Duration
+	// Closed says that this end has closed it.
+	Closed bool
 	// HalfOpen says that it awaits the handshake's last segment. Its peer gets no reset.
 	HalfOpen bool
 
@@ -137,6 +144,7 @@ func decode(protocol byte, message []byte) (s Socket, whole bool) {
 	family, id := message[0], message[diagMessageID:diagMessageID+diagIDLen]
 	s = Socket{
 		family: family, protocol: protocol, id: id, HalfOpen: message[1] == synReceived,
+		Closed: uint32(closed)>>message[1]&1 != 0,
 		Link:   int(binary.NativeEndian.Uint32(id[diagLink:])),
 		Queued: binary.NativeEndian.Uint32(message[diagQueued:]),
 		User:   binary.NativeEndian.Uint32(message[diagUser:]),
@@ -155,6 +163,7 @@ func (s *Socket) decodeInfo(attributes []byte) {
 			field := func(offset int) uint32 { return binary.NativeEndian.Uint32(a.Data[offset:]) }
 			s.Delivered, s.Requests = binary.NativeEndian.Uint64(a.Data[infoBytesAcked:]), field(infoSegmentsIn)
 			s.Idle = time.Duration(min(field(infoLastSent), field(infoLastRead))) * time.Millisecond
+			s.Silent = time.Duration(field(infoLastRead)) * time.Millisecond
 		}
 	}
 }

@@ -30,18 +30,24 @@ const (
 // Requests receives the segments that the guard has stopped on their way to one port.
 type Requests struct {
 	conn    *netlink.Conn
+	syns    bool // it delivers segments without data too
 	stopped chan screen.Request
 	done    chan struct{}
 }
 
 // DialRequests joins the netfilter log group with the port's number, in the network namespace of the
 // calling thread.
-func DialRequests(port uint16) (*Requests, error) {
+func DialRequests(port uint16) (*Requests, error) { return dialLog(port, false) }
+
+// DialSYNs is like DialRequests, for a log group that gets SYNs.
+func DialSYNs(group uint16) (*Requests, error) { return dialLog(group, true) }
+
+func dialLog(group uint16, syns bool) (*Requests, error) {
 	conn, err := netlink.Dial(unix.NETLINK_NETFILTER, nil)
 	if err != nil {
 		return nil, fmt.Errorf("netfilter log socket: %w", err)
 	}
-	body := binary.BigEndian.AppendUint16([]byte{unix.AF_UNSPEC, unix.NFNETLINK_V0}, port)
+	body := binary.BigEndian.AppendUint16([]byte{unix.AF_UNSPEC, unix.NFNETLINK_V0}, group)
 	add := func(kind uint16, value ...byte) {
 		body = nlraw.AppendAttr(body, kind, func(b []byte) []byte { return append(b, value...) })
 	}
@@ -58,9 +64,9 @@ func DialRequests(port uint16) (*Requests, error) {
 	}
 	if err != nil {
 		conn.Close()
-		return nil, fmt.Errorf("netfilter log group %d (CONFIG_NETFILTER_NETLINK_LOG): %w", port, err)
+		return nil, fmt.Errorf("netfilter log group %d (CONFIG_NETFILTER_NETLINK_LOG): %w", group, err)
 	}
-	r := &Requests{conn, make(chan screen.Request, mostRequests), make(chan struct{})}
+	r := &Requests{conn, syns, make(chan screen.Request, mostRequests), make(chan struct{})}
 	go r.receive()
 	return r, nil
 }
@@ -83,7 +89,7 @@ func (r *Requests) receive() {
 			return
 		}
 		for _, m := range messages {
-			if request, valid := decodeRequest(m.Data); valid {
+			if request, valid := decodeRequest(m.Data); valid || r.syns && request.Segment != nil {
 				select {
 				case r.stopped <- request:
 				default:

@@ -112,24 +112,27 @@ func (s *Sockets) Reset(addrs []netip.Addr, port uint16) error {
 	}
 }
 
-// A login has fewer requests than loginRequests, even with TLS, and shorter pauses than loginPause.
-const (
-	loginRequests = 12
-	loginPause    = 100 * time.Millisecond
-)
+// loginRequests is more than the requests of a login, even with TLS.
+const loginRequests = 12
 
-// LoggingIn reports whether a connection at one port of some addresses may be in the middle of a
-// login. It looks in the network namespace of the calling thread.
-func LoggingIn(addrs []netip.Addr, port uint16) bool {
+// Newcomers lists the connections at one port of some addresses that have sent no more than a login and
+// a few requests. It looks in the network namespace of the calling thread.
+func Newcomers(addrs []netip.Addr, port uint16) []sockdiag.Socket {
 	conn, err := sockdiag.Dial()
 	if err != nil {
-		return false
+		return nil
 	}
 	defer conn.Close()
 	all, _ := conn.At(port) // without a list there is nothing to wait for
-	return slices.ContainsFunc(all, func(c sockdiag.Socket) bool {
-		return c.Requests < loginRequests && c.Idle < loginPause && slices.Contains(addrs, c.Local.Addr())
+	return slices.DeleteFunc(all, func(c sockdiag.Socket) bool {
+		return c.Closed || c.Requests >= loginRequests || !slices.Contains(addrs, c.Local.Addr())
 	})
+}
+
+// CountOpen counts the connections to a port that the server has, or is about to accept.
+func CountOpen(conn *sockdiag.Conn, port uint16) int {
+	all, _ := conn.At(port) // without a list, no client is kept waiting
+	return len(slices.DeleteFunc(all, func(c sockdiag.Socket) bool { return c.Closed }))
 }
 
 // at lists the TCP connections at one port of some addresses.

@@ -103,8 +103,11 @@ func TestOwnChangesHideNoForeignOne(t *testing.T) {
 		"arm":     func(g *Guard) error { return g.Arm(Entries(allKinds, time.Hour, false)) },
 		"hold":    func(g *Guard) error { return g.Ports().Hold(80, addrs) },
 		"release": func(g *Guard) error { return errors.Join(g.Ports().Hold(80, addrs), g.Ports().Release(80)) },
-		"refuse":  func(g *Guard) error { return g.Ports().DropSYNs("db", addrs, 80) },
-		"pass":    func(g *Guard) error { defer g.Ports().PassSYNs("db"); return g.Ports().DropSYNs("db", addrs, 80) },
+		"refuse":  func(g *Guard) error { return g.Ports().DropSYNs("db", addrs, 80, AllSenders) },
+		"pass": func(g *Guard) error {
+			defer g.Ports().PassSYNs("db")
+			return g.Ports().DropSYNs("db", addrs, 80, AllSenders)
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			nstest.Enter(t)

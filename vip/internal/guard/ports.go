@@ -16,7 +16,7 @@ import (
 	"github.com/solevip/solevip/vip/internal/subject"
 )
 
-// Ports manages the temporary rules for single TCP ports: holds, screens and refusals.
+// Ports manages the temporary rules for single TCP ports: holds, screens, refusals and queues.
 //
 // A hold drops the data that a port sends from any address. TCP keeps that data in the socket,
 // and sends it when the hold ends. Segments without data pass, so clients stay connected and learn
@@ -27,7 +27,8 @@ import (
 // pass (screen.go). It outlasts an installation, but stops nothing unless it is renewed.
 //
 // A refusal drops connection attempts. Its rules are in a chain that each installation rewrites, so
-// the next process removes them.
+// the next process removes them. It also removes a queue, which copies the attempts to the daemon
+// (queue.go).
 type Ports struct {
 	conn     *conn
 	layout   *layout
@@ -130,22 +131,23 @@ func (p *Ports) StandbyLeft(port uint16) (left bool) {
 	return left || err != nil && !errors.Is(err, unix.ENOENT)
 }
 
+// Senders says whose connection attempts a refusal drops.
+type Senders int
+
+// Local senders are this node's own programs.
+const (
+	AllSenders Senders = iota
+	RemoteSenders
+	LocalSenders
+)
+
 // DropSYNs starts a refusal. PassSYNs with the same name ends it.
-func (p *Ports) DropSYNs(name string, addrs []netip.Addr, port uint16) error {
-	return p.dropSYNs(name, addrs, port, false)
-}
-
-// DropRemoteSYNs is like DropSYNs, but lets this node's own programs connect.
-func (p *Ports) DropRemoteSYNs(name string, addrs []netip.Addr, port uint16) error {
-	return p.dropSYNs(name, addrs, port, true)
-}
-
-func (p *Ports) dropSYNs(name string, addrs []netip.Addr, port uint16, exceptLocal bool) error {
+func (p *Ports) DropSYNs(name string, addrs []netip.Addr, port uint16, from Senders) error {
 	if intact, err := p.baseline.intact(); !intact {
 		return err // the next renewal repairs the tables
 	}
 	var b batch
-	ruleWriter{p.layout, &b}.addSYNRules(port, addrs, exceptLocal)
+	ruleWriter{p.layout, &b}.addSYNRules(port, addrs, from)
 	if err := p.commit(p.layout.input, &b); err != nil {
 		return err
 	}
@@ -200,12 +202,14 @@ func (p *Ports) adoptHolds(guarded []subject.Key) error {
 	return err
 }
 
-// removeStaleHolds queues the removal of all watches, and of ended holds that came back with a saved ruleset.
+// removeStaleHolds queues the removal of all watches and queues, and of ended holds that came back
+// with a saved ruleset.
 func (p *Ports) removeStaleHolds(b *batch) error {
 	chains, err := p.conn.inetChains()
 	for _, name := range chains {
 		held := slices.ContainsFunc(p.holdChains(), func(c *nftables.Chain) bool { return c.Name == name })
-		if strings.HasPrefix(name, standbyPrefix) || strings.HasPrefix(name, holdPrefix) && !held {
+		temporary := strings.HasPrefix(name, standbyPrefix) || strings.HasPrefix(name, queuePrefix)
+		if temporary || strings.HasPrefix(name, holdPrefix) && !held {
 			b.deleteChain(&nftables.Chain{Table: p.layout.inet, Name: name})
 		}
 	}

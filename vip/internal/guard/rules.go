@@ -15,7 +15,7 @@ import (
 )
 
 // ruleWriter queues the rules for a layout. Every rule of the guard is in this file, in
-// screenrules.go or in nodeport.go. nft must be able to list each one, and to load that
+// screenrules.go, queue.go or nodeport.go. nft must be able to list each one, and to load that
 // listing again.
 type ruleWriter struct {
 	layout *layout
@@ -265,10 +265,13 @@ func (w ruleWriter) addNarrowRule(port uint16) {
 }
 
 // addSYNRules queues the rules that stop connection attempts to a port of some addresses.
-func (w ruleWriter) addSYNRules(port uint16, addrs []netip.Addr, exceptLocal bool) {
+func (w ruleWriter) addSYNRules(port uint16, addrs []netip.Addr, from Senders) {
 	to := tcpPort(header.TCPTargetPort, port)
-	if exceptLocal {
+	switch from {
+	case RemoteSenders:
 		to = append(fromNetwork(), to...)
+	case LocalSenders:
+		to = append(onLoopback(expr.MetaKeyIIF, expr.CmpOpEq), to...)
 	}
 	for _, a := range addrs {
 		if subject.IsNodePort(a) {

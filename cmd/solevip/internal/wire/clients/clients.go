@@ -5,6 +5,7 @@ package clients
 import (
 	"context"
 	"crypto/tls"
+	"net/netip"
 	"path/filepath"
 	"slices"
 
@@ -97,5 +98,12 @@ func (a adapter) Tickle(all []clientlist.Connection) error {
 type observer struct{ *clientlist.Keeper }
 
 func (o observer) Waiting(c vip.Connection) { o.Keeper.Waiting(clientlist.Connection(c)) }
+
+func (o observer) Expected(vips []netip.Addr) (all []vip.Connection) {
+	for _, c := range o.Keeper.Expected(vips) {
+		all = append(all, vip.Connection(c))
+	}
+	return all
+}
 
 func (o observer) Stranded(c vip.Connection) bool { return o.Keeper.Stranded(clientlist.Connection(c)) }

@@ -81,7 +81,6 @@ func (b *Builder) ForGroup(g config.Group, kernel *vip.Kernel) (*daemon.Database
 	s.options = &daemon.Database{
 		Product: kind.Title, Peers: serversOf(g), AloneAfter: c.AloneAfterDuration, Never: c.Never, DownAfter: c.DownAfter, CloseWithin: c.CloseWithin,
 	}
-	setAdmission(s.options, g, kernel, b.env.Log)
 	s.options.RebuildOnMissingLog = c.RebuildOnMissingLog
 	s.options.BackgroundVerify = c.VerifyInBackground
 	if b.env.Conf.Cluster.TLS != (config.TLS{}) {
@@ -112,6 +111,7 @@ func (b *Builder) ForGroup(g config.Group, kernel *vip.Kernel) (*daemon.Database
 		s.options.Clients = newClientWatcher(b.env, g, func() *transfer.Service { return b.peers })
 		b.env.OnStop("database of "+g.Name, func() error { s.driver.Stop(); return nil })
 	}
+	setAdmission(s.options, g, kernel, b.env.Log)
 	b.servers[g.Name] = s
 	return s.options, err
 }

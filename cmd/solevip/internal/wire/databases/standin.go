@@ -33,6 +33,7 @@ func (u unreachable) Check(context.Context) dbstate.State               { return
 func (u unreachable) AwaitExit(context.Context) error                   { return u.why }
 func (u unreachable) Stopped() dbstate.Stop                             { return dbstate.Stop{} }
 func (u unreachable) HasReceived(context.Context, string) (bool, error) { return false, u.why }
+func (u unreachable) Places(context.Context) (int, error)               { return 0, u.why }
 func (u unreachable) FeedsRewind(context.Context) (bool, error)         { return false, u.why }
 func (u unreachable) Start(context.Context, database.Role) error        { return u.why }
 func (u unreachable) Environment(database.Role) string                  { return "" }
