@@ -27,6 +27,9 @@ func (r *role) demoteGracefully(ctx context.Context, patient bool) error {
 		if err != nil {
 			return err
 		}
+		if f.on("super_read_only") && f.waiting() == 0 { // as after a drain
+			return r.disconnectClients(ctx, c, f)
+		}
 		var commits waitTimer
 		commits.stuck(time.Now(), f)
 		cutOff := func() error {
@@ -47,13 +50,15 @@ func (r *role) demoteGracefully(ctx context.Context, patient bool) error {
 }
 
 // beginDemotion records the process for [role.UndoDemote], and releases a waiting heartbeat.
-func (r *role) beginDemotion(ctx context.Context, c session, f facts) (facts, error) {
+func (r *role) beginDemotion(ctx context.Context, c session, f facts) (_ facts, err error) {
 	if !f.on("read_only") {
 		r.mu.Lock()
 		r.demoted = f.process
 		r.mu.Unlock()
 	}
-	f, err := r.db.clearHeartbeat(ctx, c, heartbeatGrace)
+	if f.onlyHeartbeatWaits() {
+		f, err = r.db.clearHeartbeat(ctx, c, heartbeatGrace)
+	}
 	if err == nil && f.stranded() {
 		err = errWaits
 	}
