@@ -87,7 +87,7 @@ chown "$1" "$tmp"
 cd /
 setpriv --reuid="$1" --regid="$1" --init-groups "$2/initdb" -D "$tmp/data" -U postgres --auth=trust --no-sync --wal-segsize="$3" >/dev/null
 # A standby can't have fewer connections than the last run had.
-setpriv --reuid="$1" --regid="$1" --init-groups "$2/postgres" --single -D "$tmp/data" -c fsync=off -c max_connections=50 postgres </dev/null >/dev/null
+setpriv --reuid="$1" --regid="$1" --init-groups "$2/postgres" --single -D "$tmp/data" -c fsync=off -c max_connections=30 postgres </dev/null >/dev/null
 cp -r "$tmp/data" "$0"
 rm -r "$tmp"`
 	segment := "1"
