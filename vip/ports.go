@@ -151,6 +151,15 @@ func (p *portControl) endSuspension(g *group) {
 	}
 }
 
+// endQueue lets SYNs pass again. The clients of those that are still held repeat them.
+func (p *portControl) endQueue(g *group) {
+	if q := p.queues[g]; q != nil {
+		q.stop()
+		delete(p.queues, g)
+		p.rules.Queues().End(q.port)
+	}
+}
+
 // stopResponder stops the ICMP replies for a group, or the recording of its connection attempts.
 func (p *portControl) stopResponder(g *group) {
 	if s := p.suspensions[g]; s != nil {

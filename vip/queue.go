@@ -53,7 +53,7 @@ func (p ServerPort) startQueue(g *group, vips []netip.Addr) (*queue, error) {
 		q.mu.Lock()
 		defer q.mu.Unlock()
 		q.attempts.Hold()
-		return q, ports.rules.QueueSYNs(vips, p.port) // an installation may have removed the rules
+		return q, ports.rules.Queues().Start(vips, p.port) // an installation may have removed the rules
 	}
 	if ports.syns[p.port] == nil {
 		syns, err := conns.DialSYNs(guard.QueueGroup(p.port))
@@ -68,7 +68,7 @@ func (p ServerPort) startQueue(g *group, vips []netip.Addr) (*queue, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := ports.rules.QueueSYNs(vips, p.port); err != nil {
+	if err := ports.rules.Queues().Start(vips, p.port); err != nil {
 		sockets.Close()
 		return nil, err
 	}
@@ -183,13 +183,4 @@ func (q *queue) finish(ctx context.Context, syns <-chan screen.Request) bool {
 	receiveAll(syns, q.add)
 	q.deliver(math.MaxInt)
 	return true
-}
-
-// endQueue lets SYNs pass again. The clients of those that are still held repeat them.
-func (p *portControl) endQueue(g *group) {
-	if q := p.queues[g]; q != nil {
-		q.stop()
-		delete(p.queues, g)
-		p.rules.EndQueue(q.port)
-	}
 }

@@ -101,7 +101,7 @@ func TestAQueueEndsWithItsDaemon(t *testing.T) {
 	k := s.kernel()
 	s.takeOver(k)
 	k.mu.Lock()
-	s.must(k.ports.rules.QueueSYNs([]netip.Addr{vip4}, heldPort)) // the Kernel doesn't know it, as after a crash
+	s.must(k.ports.rules.Queues().Start([]netip.Addr{vip4}, heldPort)) // as after a crash
 	k.mu.Unlock()
 	s.must(k.Close())
 	if s.must(s.kernel().Sweep([]string{"db"})); s.hasQueue() {

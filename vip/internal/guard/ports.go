@@ -43,6 +43,9 @@ type Ports struct {
 	unwatched map[uint16]bool // logins are exempt, and no rule stops their requests
 }
 
+// Queues returns the part that queues connection attempts.
+func (p *Ports) Queues() Queues { return Queues{p} }
+
 // Held returns the addresses of a port's hold, if it has one.
 func (p *Ports) Held(port uint16) (addrs []netip.Addr, held bool) {
 	addrs, held = p.holds[port]

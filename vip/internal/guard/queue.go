@@ -19,15 +19,18 @@ const queuePrefix = "queue_"
 func QueueGroup(port uint16) uint16 { return ^port }
 
 // queueChain comes after the node's firewall, which would trust the daemon's copy of a SYN.
-func (l *layout) queueChain(port uint16) *nftables.Chain {
+func queueChain(l *layout, port uint16) *nftables.Chain {
 	return baseChain(l.inet, queuePrefix+strconv.Itoa(int(port)), unix.NF_INET_LOCAL_IN, afterNAT)
 }
 
-// QueueSYNs stops the connection attempts from other machines, and copies them to [QueueGroup]. That
-// lasts until EndQueue, or the next installation.
-func (p *Ports) QueueSYNs(addrs []netip.Addr, port uint16) error {
+// Queues manages the rules that copy a port's connection attempts to the daemon.
+type Queues struct{ p *Ports }
+
+// Start stops the connection attempts from other machines, and copies them to [QueueGroup]. That
+// lasts until End, or the next installation.
+func (q Queues) Start(addrs []netip.Addr, port uint16) error {
 	var b batch
-	c := p.layout.queueChain(port)
+	c := queueChain(q.p.layout, port)
 	b.emptyChain(c)
 	for _, a := range addrs {
 		b.addRule(c, slices.Concat(
@@ -37,14 +40,14 @@ func (p *Ports) QueueSYNs(addrs []netip.Addr, port uint16) error {
 				&expr.Counter{}, &expr.Verdict{Kind: expr.VerdictDrop},
 			}))
 	}
-	return p.commit(c, &b)
+	return q.p.commit(c, &b)
 }
 
-// EndQueue undoes QueueSYNs. If that fails, the next [Guard.Check] reports the tables as altered.
-func (p *Ports) EndQueue(port uint16) {
+// End undoes Start. If that fails, the next [Guard.Check] reports the tables as altered.
+func (q Queues) End(port uint16) {
 	var b batch
-	b.deleteChain(p.layout.queueChain(port))
-	if err := p.conn.commit(&b); err != nil && !errors.Is(err, ErrGone) {
-		p.baseline.invalidate()
+	b.deleteChain(queueChain(q.p.layout, port))
+	if err := q.p.conn.commit(&b); err != nil && !errors.Is(err, ErrGone) {
+		q.p.baseline.invalidate()
 	}
 }
