@@ -20,11 +20,24 @@ func (k *Keeper) restart(ctx context.Context) error {
 			return context.Canceled
 		}
 	}
+	return k.stopAndStart(ctx, primary && g.Epoch == 0) // its next role isn't known yet
+}
+
+// restartForSlots restarts a replica once no commit waits for it.
+func (k *Keeper) restartForSlots(ctx context.Context) error {
+	defer k.record(control.Ended{Phase: control.Withdrawal})
+	if k.withdraw(ctx) != nil || k.view().SlotRestartMustWait() {
+		return context.Canceled
+	}
+	return k.stopAndStart(ctx, false)
+}
+
+func (k *Keeper) stopAndStart(ctx context.Context, staysDown bool) error {
 	if ctx.Err() != nil || k.stopped().Ordered {
 		return context.Canceled
 	}
 	k.endUpkeep(ctx)
-	if err := k.o.Server.Shutdown(ctx); err != nil || primary && g.Epoch == 0 { // its next role isn't known yet
+	if err := k.o.Server.Shutdown(ctx); err != nil || staysDown {
 		return err
 	}
 	err := k.withPrograms(ctx, k.start)

@@ -111,6 +111,11 @@ func (k *Keeper) perform(ctx context.Context, step control.Step, log *slog.Logge
 		ctx, end := gauge.Patient(ctx) // a large server takes long to stop, and to start
 		defer end()
 		return "restart the database server", k.restart(ctx)
+	case control.RestartForSlots:
+		log.Info("restarting this replica once")
+		ctx, end := gauge.Patient(ctx)
+		defer end()
+		return "restart the database server", k.restartForSlots(ctx)
 	case control.Fix:
 		return "fix a problem on the database server", k.fix(ctx, m.State(), log)
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/proof"
-	"github.com/solevip/solevip/internal/problem"
 )
 
 // A backup of a primary with a standby has the setting that makes commits wait. A snapshot also has
@@ -132,13 +131,13 @@ func TestAPrimaryWhoseDataWerePutBackMayClaimAgain(t *testing.T) {
 	})
 }
 
-func TestAPrimaryReportsTheSlotsThatAMoveLoses(t *testing.T) {
+func TestAPrimaryReportsItsSlots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newCluster(t, time.Minute, writable, serving)
-		b.problem(dbstate.Problem{Code: problem.SlotNotCopied, Text: "lost"})
+		b.seeder.set(func() { b.seeder.state.Slots = &dbstate.Slots{Names: []string{"barman", "cdc"}} })
 		b.after(2 * time.Second)
-		if got := b.told().LeavesBehind; got != "lost" {
-			t.Errorf("the report has %q", got)
+		if got := b.told().Slots; got == nil || got.Names != "barman, cdc" {
+			t.Errorf("the report has %+v", got)
 		}
 	})
 }

@@ -65,6 +65,8 @@ const (
 	AcceptOffers Task = "accept-offers"
 	// SyncSubscriptions makes the logical replication into a primary wait for the standby.
 	SyncSubscriptions Task = "sync-subscriptions"
+	// SyncSlots keeps the users' replication slots the same on all members. It also runs on a replica.
+	SyncSlots Task = "sync-slots"
 	// EndOwnSessions disconnects solevip from a server whose shutdown waits for nobody else.
 	EndOwnSessions Task = "end-own-sessions"
 )

@@ -88,6 +88,8 @@ type Expected struct {
 	Fork string
 	// Promotions are the positions at which the last standbys were promoted, newest first.
 	Promotions []string
+	// HandedOver says that this node has the group from a primary that released it on purpose.
+	HandedOver bool
 	// Deposed says that this is a former primary. It lets no member in before it becomes a replica.
 	Deposed bool
 	// Unfenced says that the standby may take over while the primary still has power.

@@ -21,8 +21,6 @@ type Problem struct {
 	Warns bool
 	// Fixable says that the driver's Fix corrects it.
 	Fixable bool
-	// LostByMove says that a move to this server loses something other than writes. A switchover is refused.
-	LostByMove bool
 	// Kept says that it names what solevip removed from the server, and kept beside the data.
 	Kept bool
 	// Private is the server's own message, where that may quote rows or statements. Text never does.

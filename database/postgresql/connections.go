@@ -11,6 +11,7 @@ import (
 	accounts "github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/postgresql/internal/access"
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
@@ -19,6 +20,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	pgrole "github.com/solevip/solevip/database/postgresql/internal/role"
 	"github.com/solevip/solevip/database/postgresql/internal/settings"
+	"github.com/solevip/solevip/database/postgresql/internal/slotsync"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 )
 
@@ -254,6 +256,26 @@ func (cs *connections) onPrimary(ctx context.Context, source netip.AddrPort, ask
 	}
 	defer there.Close()
 	return ask(there)
+}
+
+// newSlotSyncer uses the connection for checks, because a step may be waiting for the standby.
+func (cs *connections) newSlotSyncer(reads *runner.Lane) *slotsync.Syncer {
+	return slotsync.New(slotsync.Options{
+		Data: cs.pg.data(), Server: cs.pg.endpoint(), Log: cs.pg.o.Log, Exclusively: cs.pg.exclusively,
+		Reads: reads, Ask: peerQuery("slots"),
+		Here: func(ctx context.Context, do func(pgsql.Querier, replstate.Facts) error) error {
+			return cs.using(ctx, cs.checks, func(c *session) error {
+				f, err := c.facts(ctx)
+				if err != nil {
+					return err
+				}
+				return do(c, f)
+			})
+		},
+		OnPrimary: func(ctx context.Context, at netip.AddrPort, ask func(pgsql.Querier) error) error {
+			return cs.onPrimary(ctx, at, func(there *session) error { return ask(there) })
+		},
+	})
 }
 
 // Codes of the server's errors.

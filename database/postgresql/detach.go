@@ -66,6 +66,12 @@ func (in *installer) Detach(ctx context.Context, primary bool) ([]database.Step,
 			Do:   in.conns.with(func(c *session, ctx context.Context) error { return slots.DropAll(ctx, c) }),
 		})
 	}
+	if copies := in.probe.slots.Copies(); len(copies) > 0 && !primary {
+		steps = append(steps, database.Step{
+			Text: "drop the copies of the primary's replication slots: " + strings.Join(copies, ", "),
+			Do:   in.conns.with(func(c *session, ctx context.Context) error { return in.probe.slots.Detach(ctx, c) }),
+		})
+	}
 	steps = append(steps, in.signalSteps(primary, f)...)
 	if in.pg.o.Control == "" {
 		steps = append(steps, unit.Named(in.pg.o.Unit).Detach(ctx)...)

@@ -23,8 +23,7 @@ import (
 )
 
 // conninfo returns a standby's primary_conninfo. The server logs it, so the password is in a file.
-// The primary disconnects a standby that is silent for 3 s, and only then notices its loss. The
-// database name is needed to synchronize logical slots.
+// The primary disconnects a standby that is silent for 3 s, and only then notices its loss.
 func conninfo(primary dbstate.Peer, name string) string {
 	return fmt.Sprintf("host=%s port=%d user=%s dbname=postgres passfile=%s application_name=%s connect_timeout=3 options=-cwal_sender_timeout=3000",
 		primary.Address.Addr(), primary.Address.Port(), pgrole.Name, datadir.PasswordFile, name)

@@ -15,6 +15,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/limits"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
+	"github.com/solevip/solevip/database/postgresql/internal/slotsync"
 	"github.com/solevip/solevip/database/postgresql/internal/tablespace"
 	"github.com/solevip/solevip/internal/host/proc"
 )
@@ -90,6 +91,13 @@ func (pg *instance) diskWork() uint64 {
 }
 
 func (pg *instance) readyFiles() []string { return backlog.Log{Data: pg.o.Data}.Ready() }
+
+// plantSlots gives a server that is about to start the copies of replication slots that wait for it.
+func (pg *instance) plantSlots() {
+	if err := slotsync.Plant(pg.data(), pg.runs); err != nil {
+		pg.o.Log.Warn("the server starts without the new copies of replication slots", "err", err)
+	}
+}
 
 // exclusively orders the changes of the note and of postgresql.auto.conf on a primary, where an
 // eviction runs beside the steps. The edit must not wait for a connection or for a replica.

@@ -28,6 +28,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/settings"
 	"github.com/solevip/solevip/database/postgresql/internal/slots"
+	"github.com/solevip/solevip/database/postgresql/internal/slotsync"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/problem"
@@ -40,7 +41,7 @@ type probe struct {
 	lifecycle *lifecycle
 	replicas  *replicas
 	archive   *archive
-	logical   *logicalSlots
+	slots     *slotsync.Syncer
 	account   *account
 	tls       *encryption
 	reads     *runner.Lane
@@ -253,7 +254,7 @@ func (p *probe) examine(ctx context.Context) (dbstate.State, error) {
 	}
 	p.lifecycle.endsAtCrash.Store(run)
 	state := f.State()
-	state.Started, state.Slots = fmt.Sprint(first), slots.ListUsers(f, p.pg.data().Major())
+	state.Started = fmt.Sprint(first)
 	if state.Recovery = p.pg.recoveryStage(ctx, f); state.Recovery != "" { // the advice for a standby would undo it
 		c.Close()
 		return state, nil
@@ -270,6 +271,7 @@ func (p *probe) examine(ctx context.Context) (dbstate.State, error) {
 		checkSubscriptions(ctx, c, &state)
 	}
 	c.Close() // the queries of other nodes need it
+	p.checkSlots(ctx, f, &state)
 	state.Problems = append(state.Problems, p.tls.problems(ctx, f)...)
 	if f.Standby() {
 		state.Renamed = state.Acknowledges && p.nameOutdated(ctx, f)

@@ -37,7 +37,7 @@ func (p *probe) problems(ctx context.Context, c *session, f replstate.Facts) ([]
 	out = append(out, local.LowDisks(p.pg.directories())...)
 	exempt, err1 := p.exemptions.Problems(ctx, c, f)
 	mistakes, err2 := settings.FileProblems(ctx, c, f)
-	return slices.Concat(out, exempt, mistakes, p.pg.programs.Missing(), p.checkRare(ctx, c, f), p.logical.problems(ctx, c, f)), cmp.Or(err1, err2)
+	return slices.Concat(out, exempt, mistakes, p.pg.programs.Missing(), p.checkRare(ctx, c, f)), cmp.Or(err1, err2)
 }
 
 // checkSubscriptions asks for the fix of a primary's asynchronous subscriptions. That costs the
@@ -49,6 +49,15 @@ func checkSubscriptions(ctx context.Context, c *session, state *dbstate.State) {
 			Code: problem.BeingFixed,
 			Text: "solevip sets synchronous_commit = on for these subscriptions: " + strings.Join(names, ", "),
 		})
+	}
+}
+
+// checkSlots takes a connection only while it needs one, because it may wait for the primary.
+func (p *probe) checkSlots(ctx context.Context, f replstate.Facts, state *dbstate.State) {
+	found := p.slots.Check(ctx, p.conns.checks, f)
+	state.Slots, state.Problems = found.Slots, append(state.Problems, found.Problems...)
+	if found.Due {
+		state.Due = append(state.Due, dbstate.SyncSlots)
 	}
 }
 
@@ -67,7 +76,7 @@ func (p *probe) checkRare(ctx context.Context, c *session, f replstate.Facts) []
 	if !old.at.IsZero() && time.Since(old.at) < rareEvery {
 		return old.found
 	}
-	found, err := slots.Problems(ctx, c, f)
+	found, err := slots.Problems(ctx, c, f, p.slots.Copies())
 	lacksConnect, err2 := pgrole.LacksConnect(ctx, c)
 	if err != nil || err2 != nil {
 		return old.found

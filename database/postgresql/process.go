@@ -309,6 +309,7 @@ func (p *process) unitState(ctx context.Context) string {
 // it too, so that a manual start and a boot work alike. That start also doesn't read the archive:
 // see [autoconf.NoArchive].
 func (p *process) OverrideLimits(ctx context.Context) error {
+	p.pg.plantSlots()
 	if err := p.isolateStart(ctx); err != nil {
 		p.pg.o.Log.Warn("could not turn restore_command off for this start; the server may replay archived WAL before solevip has checked its timeline", "err", err)
 	}

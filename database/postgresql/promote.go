@@ -40,6 +40,9 @@ func (r *role) Promote(ctx context.Context, wait bool) error {
 	if err != nil || !f.Standby() {
 		return err
 	}
+	if err := r.slots.Promote(ctx, c, f, r.replicas.expected().HandedOver); err != nil {
+		return err
+	}
 	if _, err := slots.Reserve(ctx, c, slots.Away); err != nil {
 		r.pg.o.Log.Warn("no replication slot for the previous primary; it may need a rebuild", "err", err)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/settings"
 	"github.com/solevip/solevip/database/postgresql/internal/slots"
+	"github.com/solevip/solevip/database/postgresql/internal/slotsync"
 	"github.com/solevip/solevip/database/postgresql/internal/subscriptions"
 )
 
@@ -21,7 +22,7 @@ type replication struct {
 	replicas *replicas
 	sync     *syncConfig
 	archive  *archive
-	logical  *logicalSlots
+	slots    *slotsync.Syncer
 	account  *account
 	tls      *encryption
 	role     *role
@@ -41,6 +42,8 @@ func (r *replication) Upkeep(ctx context.Context, task dbstate.Task) error {
 		return r.sync.cancelWaits(ctx)
 	case dbstate.SyncSubscriptions:
 		return r.syncSubscriptions(ctx)
+	case dbstate.SyncSlots:
+		return r.slots.Sync(ctx)
 	case dbstate.EndOwnSessions:
 		r.conns.endOwnSessions(ctx)
 		return nil
@@ -85,7 +88,7 @@ func (r *replication) Fix(ctx context.Context) error {
 		if r.pg.autoconf().Draining() {
 			err = errors.Join(err, c.endDrain(ctx))
 		}
-		return errors.Join(err, c.requireSyncCommit(ctx), r.logical.fix(ctx, c, f), r.archive.retry(ctx, c),
+		return errors.Join(err, c.requireSyncCommit(ctx), r.slots.Fix(ctx, c, f), r.archive.retry(ctx, c),
 			r.tls.fix(ctx, c, f), r.fixAccount(ctx, c), r.fixReceiverTLS(ctx, f))
 	})
 }

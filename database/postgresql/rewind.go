@@ -20,6 +20,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/install"
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
 	"github.com/solevip/solevip/database/postgresql/internal/relay"
+	"github.com/solevip/solevip/database/postgresql/internal/slotsync"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 	"github.com/solevip/solevip/database/postgresql/internal/tablespace"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
@@ -35,6 +36,7 @@ type rewinder struct {
 	replicas  *replicas
 	archive   *archive
 	process   *process
+	slots     *slotsync.Syncer
 }
 
 var errRuined = errors.New("pg_rewind was interrupted, so the server needs a rebuild: solevip db rebuild")
@@ -74,6 +76,11 @@ func (rw *rewinder) rewind(ctx context.Context, l logs, primary dbstate.Peer) er
 		return err
 	}
 	defer via.Close()
+	f, err := c.facts(ctx)
+	if err != nil {
+		return err
+	}
+	copySlots := rw.slots.Rewinding(ctx, f, there)
 	if err := rw.stopAtWALEnd(ctx, c); err != nil {
 		return err
 	}
@@ -123,6 +130,7 @@ func (rw *rewinder) rewind(ctx context.Context, l logs, primary dbstate.Peer) er
 		return err
 	}
 	failpoint.Reach("postgresql.rewind.source-set")
+	copySlots()
 	if err := rw.startRewound(ctx, l, restore != ""); err != nil {
 		return err
 	}

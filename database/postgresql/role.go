@@ -17,6 +17,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
+	"github.com/solevip/solevip/database/postgresql/internal/slotsync"
 )
 
 // role promotes and demotes the server, and commits a primary's heartbeats.
@@ -28,6 +29,7 @@ type role struct {
 	archive     *archive
 	process     *process
 	replicas    *replicas
+	slots       *slotsync.Syncer
 	checkpoints runner.Lane
 }
 
@@ -47,6 +49,7 @@ func (r *role) asStandby(ctx context.Context) (replstate.Facts, error) {
 }
 
 func (r *role) CatchUp(ctx context.Context) (dbstate.State, error) {
+	r.slots.Pause(ctx)
 	f, err := r.asStandby(ctx)
 	if err == nil && r.pg.data().Recovering() {
 		err = r.endRecovery(ctx)

@@ -87,20 +87,27 @@ func assemble(pg *instance) *Server {
 	conns := newConnections(pg, store)
 	lifecycle := &lifecycle{pg: pg}
 	replicas := &replicas{conns: conns, reads: reads}
-	logical := &logicalSlots{conns: conns, reads: reads}
+	userSlots := conns.newSlotSyncer(reads)
 	names := &syncConfig{pg: pg, conns: conns}
 	archive := &archive{pg: pg, conns: conns}
 	account := &account{pg: pg, conns: conns, accounts: store}
 	tls := &encryption{pg: pg, conns: conns, accounts: store, reads: reads}
 
 	s := &Server{pg: pg, conns: conns, rehearser: newRehearser(pg, conns)}
-	s.probe = &probe{pg: pg, conns: conns, lifecycle: lifecycle, replicas: replicas, archive: archive, logical: logical, account: account, reads: reads}
+	s.probe = &probe{
+		pg: pg, conns: conns, lifecycle: lifecycle, replicas: replicas, archive: archive, slots: userSlots,
+		account: account, reads: reads,
+	}
 	s.probe.logins.Server, s.probe.logins.Login = pg.kernel(), s.probe.tryLogin
 	s.process = &process{pg: pg, conns: conns, lifecycle: lifecycle}
 	s.role = &role{pg: pg, conns: conns, lifecycle: lifecycle, sync: names, archive: archive, process: s.process}
-	s.role.replicas = replicas
+	s.role.replicas, s.role.slots = replicas, userSlots
 	rewinder := &rewinder{pg: pg, conns: conns, lifecycle: lifecycle, replicas: replicas, archive: archive, process: s.process}
-	s.replication = &replication{pg: pg, conns: conns, replicas: replicas, sync: names, archive: archive, logical: logical, account: account, role: s.role, rewinder: rewinder, accounts: store}
+	rewinder.slots = userSlots
+	s.replication = &replication{
+		pg: pg, conns: conns, replicas: replicas, sync: names, archive: archive, slots: userSlots,
+		account: account, role: s.role, rewinder: rewinder, accounts: store,
+	}
 	s.seeder = &seeder{pg: pg, conns: conns, probe: s.probe, process: s.process}
 	s.installer = &installer{pg: pg, conns: conns, account: account, probe: s.probe, process: s.process, role: s.role, accounts: store}
 	s.installer.server = struct {
@@ -119,6 +126,7 @@ func (s *Server) Stop() {
 	for _, lane := range s.lanes {
 		lane.Close()
 	}
+	s.probe.slots.Close()
 	s.conns.peers.Close()
 	for _, pool := range s.conns.pools() {
 		pool.Close()

@@ -114,7 +114,7 @@ type Facts struct {
 	Lagging bool `json:"lagging,omitempty"`
 	Leaving bool `json:"leaving,omitempty"`
 
-	// Loses is what a move here would lose beside writes. It only keeps a switchover away.
+	// Loses is what a move here would lose beside writes. Only release 0.5.0 reports it.
 	Loses string `json:"loses,omitempty"`
 	// Slots is nil for a kind of server without replication slots, and in release 0.5.0.
 	Slots *SlotReport `json:"slots,omitempty"`
@@ -165,7 +165,7 @@ func Parse(text string) (Facts, bool) {
 // every second, and the wording of a reason, can wait for the next beat.
 func (f Facts) Gist() string {
 	f.Applied, f.Received, f.Position, f.Replication = min(f.Applied, 1), 0, "", nil
-	f.Tables, f.Slots, f.Rehearsal.Clients = dbstate.Tables{}, f.Slots.withoutPositions(), ""
+	f.Tables, f.Rehearsal.Clients = dbstate.Tables{}, ""
 	v := f.Verification
 	f.Verification = dbstate.Verification{ClearedWith: v.ClearedWith, Cleared: v.Cleared, KeepsFailing: v.KeepsFailing}
 	if f.CheckAge = min(f.CheckAge, 1); f.CheckAge == 0 {

@@ -32,7 +32,7 @@ func (s Side) WhyNoTakeover() string {
 	case s.Lagging && s.ReplayBlocked == "": // a promotion ends a reader's query
 		return "replay on " + s.Node + " is far behind"
 	}
-	return cmp.Or(s.Obstacle, s.failedLogin().What, s.judgeRehearsal().Why, s.Loses)
+	return cmp.Or(s.Obstacle, s.failedLogin().What, s.judgeRehearsal().Why, s.Loses, s.Slots.whyIncomplete())
 }
 
 // ReplaysSlowly reports whether replay would delay a replica's promotion. PostgreSQL also changes its

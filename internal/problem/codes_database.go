@@ -57,6 +57,7 @@ const (
 	ConnectionsFull        Code = "database-connections-full"
 	LogKeptBriefly         Code = "database-log-kept-briefly"
 	SlotNotCopied          Code = "database-slot-not-copied"
+	SlotLost               Code = "database-slot-lost"
 	SlotKeepsLog           Code = "database-slot-keeps-log"
 	NoLog                  Code = "database-no-log"
 	UnsafeTables           Code = "database-unsafe-tables"

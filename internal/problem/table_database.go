@@ -59,6 +59,7 @@ var databaseRows = map[Code]Row{
 	DiskLow:                {Severity: Warning, Until: ServerCheck},
 	LogKeptBriefly:         {Severity: Warning, Until: ServerCheck},
 	SlotNotCopied:          {Severity: Warning, Until: ServerCheck},
+	SlotLost:               {Severity: Warning, Until: ServerCheck},
 	SlotKeepsLog:           {Severity: Warning, Until: ServerCheck},
 	UnsafeTables:           {Severity: Warning, Until: ServerCheck},
 	EventsOff:              {Severity: Warning, Until: ServerCheck},

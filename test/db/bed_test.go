@@ -88,6 +88,7 @@ type options struct {
 	names             bool  // the servers know all machines by name, and show names for addresses
 	ownDisks          bool  // each member's data lie on a file system that a scenario can fill
 	archive           bool  // PostgreSQL archives its log, and restores from the archive
+	logical           bool  // PostgreSQL has wal_level = logical
 	production        bool  // backups, an archive, a pool at its limit and a further replica run beside the pair
 	size              int64 // bytes of data that the first server has before db init; they lie on a real disk
 	measured          bool  // the clients are those of the benchmark, and data and ledger lie on a real disk

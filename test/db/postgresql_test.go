@@ -167,6 +167,9 @@ func (postgreSQL) optional(o options) (settings string) {
 	if o.names {
 		settings += "\nlog_hostname = on"
 	}
+	if o.logical {
+		settings += "\nwal_level = logical"
+	}
 	if o.archive {
 		settings += `
 archive_mode = on

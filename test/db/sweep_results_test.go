@@ -113,6 +113,7 @@ var unreachedPoints = map[string]struct {
 	"mariadb.replay.started":          {[]string{"mariadb"}, onlyAcceptLoss},
 	"mariadb.replay.applied":          {[]string{"mariadb"}, onlyAcceptLoss},
 	"mariadb.replay.position-removed": {[]string{"mariadb"}, "it needs a file that a power cut has torn"},
+	"postgresql.slots.wal-planted":    {[]string{"postgresql"}, "the sweep has no logical replication slot"},
 	"setup.restart.stopped": {[]string{"mariadb", "mysql"},
 		"db init writes no option file for a server that a control program starts"},
 }

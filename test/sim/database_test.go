@@ -173,7 +173,7 @@ func (s *Server) state() dbstate.State {
 	s.showBlunders(&out)
 	s.showAcks(&out)
 	s.showDelay(&out)
-	out.Slots = s.slots
+	out.Slots = s.showSlots()
 	return out
 }
 

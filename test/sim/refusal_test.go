@@ -39,18 +39,22 @@ func (d *statements) Shutdown(ctx context.Context) error {
 	return d.now(ctx, "shut down", func() error {
 		d.s.n.w.audit.mayShutDown(d.p, d.s)
 		d.s.shutdowns++
+		d.s.hasSlot = d.s.hasSlot || d.s.fetchedSlot
 		d.s.die("ends in order")
 		return nil
 	})
 }
 
-// mayShutDown is that only a lasting fault gets a server restarted, and that nothing depends on a
-// standby then.
+// mayShutDown is that only a lasting fault or a slot's copy gets a server restarted, and that nothing
+// depends on a standby then.
 func (a *Audit) mayShutDown(p *Process, s *Server) {
 	w := a.w
 	a.respectsStop(p, s, "restarts its server")
 	switch {
-	case s.loginResult() != dbstate.RefusesUntilRestart || w.now < s.refusesSince+refusalLimit:
+	case s.fetchedSlot && !s.hasSlot && s.writable:
+		w.fail("serves", "%s restarts the primary for a slot", s.n.name)
+	case (!s.fetchedSlot || s.hasSlot) &&
+		(s.loginResult() != dbstate.RefusesUntilRestart || w.now < s.refusesSince+refusalLimit):
 		w.fail("serves", "%s restarts its server, although no restart is known to help yet", s.n.name)
 	case w.ledger.record.Maintenance.On:
 		w.fail("serves", "%s restarts its server during a maintenance", s.n.name)

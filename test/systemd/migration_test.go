@@ -210,7 +210,10 @@ func TestMigrationFromPatroni(t *testing.T) {
 	m.awaitPair()
 	m.await("Patroni's slot is reported", func() error { return m.onAll(members[:1], "solevip db status | grep 'slot db2 retains WAL'") })
 	m.followUnnoticed(steps[5])
-	m.must(m.onAll(members, m.engine.sql("select count(*) from pg_replication_slots where slot_name !~ $$^solevip$$")+" | grep -x 0"))
+	m.await("the slots and their copies are gone", func() error {
+		const count = "select count(*) from pg_replication_slots where slot_name !~ $$^solevip$$"
+		return m.onAll(members, m.engine.sql(count)+" | grep -x 0")
+	})
 	m.switchOverAndBack(steps[6])
 	m.reboot("db2") // Patroni's clusters don't start at boot
 	m.awaitPair()

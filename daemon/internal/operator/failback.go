@@ -69,7 +69,7 @@ func (fb *Failbacks) Plan(group string, f failback.Facts) (Failback, failback.Ob
 		return Failback{}, failback.Obstacle{Why: doubt.What + doubt.Code.Tag()}
 	case !failover && !wait.IsZero():
 		return Failback{}, failback.Obstacle{Why: wait.What + wait.Code.Tag(), Passing: wait.Passing}
-	case !loss.IsZero() && (!failover || p.primary.LeavesBehind != ""):
+	case !loss.IsZero() && (!failover || lossMayPass || losesChanges(fitness.Proof(snap.Cluster, g), p)):
 		// A failing check outweighs a physical slot, but not the changes that a logical one still owes.
 		return Failback{}, failback.Obstacle{Why: loss.What + loss.Code.Tag(), Passing: lossMayPass}
 	case !failover && !confdiff.SamePriorities(nodes[self].Shared, nodes[f.Holder].Shared, group):
@@ -112,7 +112,7 @@ func (f Failback) Run(ctx context.Context, cutsWorkOff bool) (err error) {
 		return err
 	}
 	if !f.failover {
-		if err := q.refuseSlotLoss(ctx, f.group, p.to); err != nil { // one may be newer than the plan
+		if err := q.requireSlots(ctx, f.group, p.to, proofTime); err != nil { // one may be newer than the plan
 			return err
 		}
 	}

@@ -7,25 +7,21 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon/internal/failback"
-	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/proof"
 )
 
 func TestOnlyALogicalSlotKeepsAGroupOnFailingChecks(t *testing.T) {
-	physical := dbstate.Slot{Name: "barman"}
-	logical := dbstate.Slot{Name: "debezium", Decodes: "5 pgoutput"}
+	physical := proof.SlotReport{Names: "barman"}
+	logical := proof.SlotReport{Names: "debezium", Logical: true}
 	for _, row := range []struct {
-		slot    dbstate.Slot
+		slot    proof.SlotReport
 		failing int
 		waits   bool
 	}{{physical, 0, true}, {physical, 1, false}, {logical, 0, true}, {logical, 1, true}} {
 		synctest.Test(t, func(t *testing.T) {
-			snap := threeMembers(func(*proof.Facts, *arbiter.Node) {})
+			snap := threeMembers(func(f *proof.Facts, _ *arbiter.Node) { f.Slots = &row.slot })
 			own := proof.Facts{Up: true, Writable: true}
-			own.Slots = proof.NewSlotReport(dbstate.Slots{List: []dbstate.Slot{row.slot}}, nil)
-			if row.slot == logical {
-				own.LeavesBehind = "a move loses debezium"
-			}
+			own.Slots = &row.slot
 			primary := snap.Cluster.Record.Nodes["db1"]
 			primary.Servers = arbiter.Servers(map[string]arbiter.Served{"db": {RunID: "1", Facts: own.String()}})
 			snap.Cluster.Record.Nodes["db1"] = primary
@@ -34,7 +30,7 @@ func TestOnlyALogicalSlotKeepsAGroupOnFailingChecks(t *testing.T) {
 			facts := failback.Facts{Config: snap.Group("db").Config, Holder: "db1"}
 			facts.Ranks = map[string]arbiter.Rank{"db1": {Failing: row.failing}, "db3": {Priority: 100}}
 			move, obstacle := NewFailbacks(&Moves{Self: "db3", Loop: loop}, snap).Plan("db", facts)
-			if row.waits != strings.Contains(obstacle.Why, row.slot.Name) || !row.waits && obstacle.Why != "" {
+			if row.waits != strings.Contains(obstacle.Why, row.slot.Names) || !row.waits && obstacle.Why != "" {
 				t.Fatalf("%+v: the obstacle is %q", row, obstacle.Why)
 			}
 			if !row.waits {

@@ -55,6 +55,10 @@ func (q *Moves) switchover(ctx context.Context, req api.SwitchoverRequest, t ter
 func (q *Moves) attemptSwitchover(
 	ctx context.Context, req api.SwitchoverRequest, t terms,
 ) (api.SwitchoverAnswer, error) {
+	var request uint64
+	if !t.mayLoseSlots { // the plan reports a loop that doesn't answer
+		request, _ = awaitSlotCopies(ctx, q, req.Group, req.To, copyTime)
+	}
 	p, err := q.planWhenProved(ctx, req)
 	if err == nil && !req.Force {
 		err = q.checkServices(ctx, req.Group, p)
@@ -63,7 +67,7 @@ func (q *Moves) attemptSwitchover(
 		err = p.refuseUnattended(req.Group)
 	}
 	if err == nil && !t.mayLoseSlots {
-		err = q.refuseSlotLoss(ctx, req.Group, p.to)
+		err = q.refuseSlotLoss(ctx, req.Group, p.to, request)
 	}
 	if err == nil && p.replaces && !req.DryRun {
 		req.To = p.to
@@ -90,15 +94,6 @@ func (q *Moves) attemptSwitchover(
 		return q.stays(ctx, req.Group, p)
 	}
 	return q.carryOut(ctx, req.Group, p)
-}
-
-// refuseSlotLoss refuses a switchover that would lose a replication slot.
-func (q *Moves) refuseSlotLoss(ctx context.Context, group, to string) error {
-	why, err := findSlotLoss(ctx, q, group, to)
-	if err != nil || why.IsZero() {
-		return err
-	}
-	return &api.Error{What: fmt.Sprintf("%s can't take over %s: %s", to, group, why.What), Hint: why.Remedy + orForce}
 }
 
 // replaceStandby makes the target of a move the synchronous standby, and plans the move again.

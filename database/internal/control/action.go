@@ -132,6 +132,8 @@ const (
 	Fix            Step = "mend"    // the problems that the driver can correct
 	Rebuild        Step = "renew"   // a replica can't continue
 	Restart        Step = "restart" // in order, because the server refuses everybody
+
+	RestartForSlots Step = "restart-for-slots" // a replica, so that it reads the copy of a slot
 )
 
 // isMinor reports whether a step can wait for all others, and delays none of them when it fails.

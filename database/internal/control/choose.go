@@ -178,6 +178,8 @@ func (m *Machine) chooseMinorStep(now time.Duration, own proof.Facts) (Step, str
 		// A fix would delay the standby.
 	case fixable != "" && !g.Maintenance && g.Data.Trusts(g.Self, s.Copy) && !m.leavesReplayPaused(now):
 		return Fix, fixable
+	case m.shouldRestartForSlots(now):
+		return RestartForSlots, "the server reads the copy of a replication slot only when it starts"
 	}
 	return noStep, ""
 }

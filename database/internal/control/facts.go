@@ -89,8 +89,6 @@ func (m *Machine) addPrimaryFacts(now time.Duration, f proof.Facts) proof.Facts 
 	}
 	f.Tables, f.Spare, f.Nominee = m.server.Tables, m.replacement.spare, m.Nominee()
 	f.NoRoomToSend = slices.ContainsFunc(m.server.Problems, func(p dbstate.Problem) bool { return p.Code == problem.CannotCopy })
-	lost := func(p dbstate.Problem) bool { return p.Code == problem.SlotNotCopied && !p.Fixable }
-	f.LeavesBehind = arbiter.Brief(dbstate.FirstProblem(m.server.State, lost))
 	code, text := m.describeStall(now)
 	f.HindranceCode, f.Hindrance = code, arbiter.Brief(text)
 	// In failsafe mode replies can stay held for long. Commits then end only as clients give up.
@@ -130,7 +128,6 @@ func (m *Machine) addReplicaFacts(now time.Duration, f proof.Facts) proof.Facts 
 	if f.Compared, f.Uncompared = r.comparison.passedEpoch, m.awaitsComparison(); f.Uncompared {
 		f.Receiving = false
 	}
-	f.Loses = arbiter.Brief(dbstate.FirstProblem(s, func(p dbstate.Problem) bool { return p.LostByMove }))
 	f.Advancing = r.isReplayAdvancing(m.server.checkedAt)
 	f.Fed = s.Connected && r.advancedAt != 0 && now-r.advancedAt < proof.Standstill
 	if r.Err != nil {

@@ -153,6 +153,6 @@ func (g ledgerView) buildExpect() (e dbstate.Expected) {
 	if g.Data.Clean {
 		e.Fork = g.Data.Position
 	}
-	e.Promotions = g.promotionPositions
+	e.Promotions, e.HandedOver = g.promotionPositions, g.HandedOver && g.Epoch != 0
 	return e
 }

@@ -12,11 +12,12 @@ import (
 
 // observation is what the checks have found.
 type observation struct {
-	dbstate.State // of the newest check
-	stop          dbstate.Stop
-	killCommand   string
-	replication   proof.Replication
-	slots         *proof.SlotReport // of the last check that read them
+	dbstate.State     // of the newest check
+	stop              dbstate.Stop
+	killCommand       string
+	replication       proof.Replication
+	slots             *proof.SlotReport // of the last check that read them
+	needsRestartSince time.Duration     // for the copy of a slot
 
 	checkBeganAt, checkedAt time.Duration // the start and the end of the newest check
 	ledgerSerial            uint64        // of the ledger's record when it began
@@ -77,9 +78,7 @@ func (m *Machine) recordCheck(now time.Duration, e Observed) {
 	o.replication = e.ledger.measureReplication(s, e.Reading)
 	o.checkNumber, o.checkBeganAt, o.checkedAt, o.ledgerSerial = e.checkNumber, e.beganAt, now, e.ledger.Data.Serial
 	o.copyID = cmp.Or(s.Copy, o.copyID)
-	if s.Slots != nil && e.State.Unsure == "" { // a slow server's check may repeat an earlier answer
-		o.slots = proof.NewSlotReport(*s.Slots, e.ledger.CheckRequests)
-	}
+	o.recordSlots(now, e)
 
 	m.replica.recordReading(now, s, e.Reading)
 	m.refusal.recordLogins(now, s.Logins, m.ledger)

@@ -59,7 +59,11 @@ func (m *Machine) mayRunTask(task dbstate.Task) bool {
 	switch {
 	case task == dbstate.EndOwnSessions:
 		return true
-	case m.upkeep.paused || m.server.checkNumber <= m.upkeep.lastOutdatedCheck || !m.server.Writable:
+	case m.upkeep.paused || m.server.checkNumber <= m.upkeep.lastOutdatedCheck:
+		return false
+	case task == dbstate.SyncSlots: // it commits nothing
+		return m.ledger.Data.Primary != "" && !m.ledger.Data.IsDetached()
+	case !m.server.Writable:
 		return false
 	case m.ledger.Data.IsDetached():
 		return task == dbstate.CancelWaits && m.steps.last == DisableSync

@@ -129,6 +129,16 @@ func (f File) BlockArchive(on bool) error {
 // WAL. The odd spelling distinguishes it from an operator's value.
 var NoDelay = Setting{"recovery_min_apply_delay", "0.000us"}
 
+// Feedback makes the primary keep the catalog rows that a standby's copies of logical slots need. The
+// odd spelling distinguishes it from an operator's value.
+var Feedback = Setting{"hot_standby_feedback", "oN"}
+
+// Has reports whether the last line for a parameter is this one.
+func (f File) Has(set Setting) bool {
+	line, _ := f.LineFor(set.Name)
+	return line == set.Line()
+}
+
 // DrainValue is the value of default_transaction_read_only while a switchover drains the server.
 // The odd spelling distinguishes it from an operator's value.
 const DrainValue = "tRuE"

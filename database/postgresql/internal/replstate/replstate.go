@@ -53,7 +53,7 @@ SELECT name, CASE WHEN name = 'synchronous_commit'
 	'recovery_min_apply_delay', 'wal_segment_size', 'listen_addresses', 'max_wal_senders', 'hba_file', 'hot_standby',
 	'wal_receiver_timeout', 'wal_retrieve_retry_interval', 'primary_slot_name', 'max_standby_streaming_delay', 'port', 'restore_command', 'archive_mode',
 	'max_connections', 'max_worker_processes', 'max_prepared_transactions', 'max_locks_per_transaction', 'effective_wal_level',
-	'ssl');
+	'ssl', 'max_replication_slots', 'hot_standby_feedback', 'sync_replication_slots', 'synchronized_standby_slots');
 SELECT status, conninfo, received_tli FROM pg_stat_wal_receiver;
 SELECT pid, backend_start AS since, application_name AS name, client_addr AS address, state, flush_lsn AS has FROM pg_stat_replication ORDER BY since;
 SELECT count(*) FILTER (WHERE wait_event = 'SyncRep') AS waiting, max(wait_event) FILTER (WHERE backend_type = 'startup') AS startup,
@@ -61,9 +61,15 @@ SELECT count(*) FILTER (WHERE wait_event = 'SyncRep') AS waiting, max(wait_event
 		+ coalesce(current_setting('reserved_connections', true)::int, 0) >= current_setting('max_connections')::int AS full,
 	max(pid) FILTER (WHERE backend_type = 'checkpointer') AS checkpointer,
 	max(pid) FILTER (WHERE backend_type = 'startup') AS applier, bool_or(backend_type = 'startup' AND ` + inConflict + `) AS blocked FROM pg_stat_activity;
-SELECT slot_name AS name, active, temporary, datoid || ' ' || plugin AS decodes, restart_lsn AS restart,
-	confirmed_flush_lsn AS confirmed, newer->>'failover' AS failover, newer->>'synced' AS synced,
-	wal_status = 'lost' OR newer->>'conflicting' = 'true' OR newer->>'invalidation_reason' IS NOT NULL AS invalid
+` + SlotsQuery
+
+// SlotsQuery lists the replication slots. Columns that an older version lacks are NULL.
+const SlotsQuery = `SELECT slot_name AS name, active, active_pid AS pid, temporary, database, plugin,
+	datoid || ' ' || plugin AS decodes, restart_lsn AS restart, confirmed_flush_lsn AS confirmed, s.xmin, catalog_xmin,
+	newer->>'two_phase' AS two_phase, newer->>'failover' AS failover, newer->>'synced' AS synced,
+	wal_status = 'lost' OR newer->>'conflicting' = 'true' OR newer->>'invalidation_reason' IS NOT NULL AS invalid,
+	CASE WHEN active AND plugin IS NOT NULL THEN
+		(SELECT query FROM pg_stat_get_activity(active_pid) WHERE backend_type = 'walsender') END AS command
 	FROM pg_replication_slots AS s, to_jsonb(s) AS newer ORDER BY 1`
 
 // Read takes a snapshot of the local server.

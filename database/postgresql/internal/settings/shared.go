@@ -114,7 +114,7 @@ func fromRow(r, values, written pgsql.Row) database.Setting {
 	}
 	set.Explicit = (isWritten || r["source"] == "command line" || r["source"] == "configuration file") && (value == "" || value != initial[name])
 	set.Default = !set.Explicit
-	bySolevip := value == autoconf.NoArchive || name == "hot_standby_feedback" && values["sync_replication_slots"] == "on"
+	bySolevip := value == autoconf.NoArchive || autoconf.Set(name, next) == autoconf.Feedback
 	set.Local = !known || bySolevip || local.MatchString(name)
 	return set
 }

@@ -1,5 +1,5 @@
 // Package slots manages the physical replication slots that a primary keeps for its standbys, so
-// that one which was away for a while needs no new copy. Logical slots belong to package logical.
+// that one which was away for a while needs no new copy. Users' slots belong to package slotsync.
 //
 // Slots are created only if max_slot_wal_keep_size limits them, because a dead standby would
 // otherwise fill the primary's disk. The safety of a failover never depends on them.
@@ -138,16 +138,17 @@ func Limit(data datadir.Dir) uint64 {
 	return min(mostWAL, max(settings.LeastWAL, room>>20/4))
 }
 
-// Problems reports slots that can fill the disk.
-func Problems(ctx context.Context, c pgsql.Querier, f replstate.Facts) ([]dbstate.Problem, error) {
-	slots, err := c.Rows(ctx, `SELECT slot_name AS name, slot_type = 'physical' AND NOT active AND restart_lsn IS NOT NULL AS idle
+// Problems reports slots that can fill the disk. The copies are inactive, but advance.
+func Problems(ctx context.Context, c pgsql.Querier, f replstate.Facts, copies []string) ([]dbstate.Problem, error) {
+	slots, err := c.Rows(ctx, `SELECT slot_name AS name, (slot_type = 'physical' OR pg_is_in_recovery())
+		AND NOT active AND restart_lsn IS NOT NULL AS idle
 		FROM pg_replication_slots WHERE NOT temporary ORDER BY 1`)
 	if err != nil {
 		return nil, err
 	}
 	var out []dbstate.Problem
 	for _, r := range slots {
-		if r["idle"] == "t" && !strings.HasPrefix(r["name"], Prefix) {
+		if r["idle"] == "t" && !strings.HasPrefix(r["name"], Prefix) && !slices.Contains(copies, r["name"]) {
 			out = append(out, dbstate.Problem{
 				Code: problem.SlotKeepsLog, Text: "the inactive replication slot " + r["name"] + " retains WAL",
 				Remedy: "if nothing needs it: SELECT pg_drop_replication_slot(" + pgsql.Quote(r["name"]) + ")",

@@ -1,0 +1,106 @@
+package slotsync
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/solevip/solevip/database/postgresql/internal/kept"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/replstate"
+	"github.com/solevip/solevip/internal/host/sleep"
+)
+
+const (
+	// A task looks for returning consumers this often, and for this long. Most of them return within
+	// eagerTime after a promotion. A later one is seen by the next check.
+	watchEvery, watchTime, eagerTime = 50 * time.Millisecond, 2 * time.Second, 2 * time.Minute
+	// copyTime is how long the primary helps the standbys to create their copies of a new slot.
+	copyTime = 5 * time.Second
+)
+
+func (s *Syncer) syncPrimary(ctx context.Context) error {
+	for began := time.Now(); ; {
+		var rec record
+		err := s.o.Here(ctx, func(c pgsql.Querier, f replstate.Facts) (err error) {
+			if !f.Standby() {
+				rec, err = s.stepPrimary(ctx, c, describeServer(f, s.o.Data.Major()))
+			}
+			return err
+		})
+		eager := len(rec.Watched) > 0 && time.Since(rec.Promoted) < eagerTime
+		if err != nil || !eager || time.Since(began) > watchTime || !sleep.For(ctx, watchEvery) {
+			return err
+		}
+	}
+}
+
+func (s *Syncer) stepPrimary(ctx context.Context, c pgsql.Querier, here server) (record, error) {
+	s.editing.Lock()
+	was := readRecord(s.o.Data)
+	p := planPrimary(was, here, time.Now())
+	err := s.saveRecord(was, p.record)
+	if err == nil {
+		err = s.dropDoomed(ctx, c, p.record)
+	}
+	s.editing.Unlock()
+	if p.gate != here.Settings[gateSetting] {
+		err = errors.Join(err, s.o.Exclusively(ctx, func() error { return c.Reload(ctx, setGate(p.gate)) }))
+	}
+	for _, one := range p.flag {
+		if s.mayRepeat("flag "+one.name, 10*time.Second) {
+			err = errors.Join(err, s.flagSlot(ctx, c, one))
+		}
+	}
+	// A standby's new slot waits for this record, which the server writes only every 15 s.
+	if s.hasNewSlots(p.shared) && here.decodesAsStandby() && s.mayRepeat("snapshot", time.Second/2) {
+		err = errors.Join(err, c.Do(ctx, "SELECT pg_log_standby_snapshot()"))
+	}
+	return p.record, err
+}
+
+func setGate(slot string) string {
+	if slot == "" {
+		return "ALTER SYSTEM RESET " + gateSetting
+	}
+	return "ALTER SYSTEM SET " + gateSetting + " = " + pgsql.Quote(slot)
+}
+
+// hasNewSlots reports whether a logical slot has appeared within [copyTime].
+func (s *Syncer) hasNewSlots(shared []slot) bool {
+	names := listNames(slices.DeleteFunc(slices.Clone(shared), func(s slot) bool { return !s.isLogical() }))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(s.shared, name) }) {
+		s.newUntil = time.Now().Add(copyTime)
+	}
+	s.shared = names
+	return time.Now().Before(s.newUntil)
+}
+
+// flagSlot sets a slot's failover property. The command waits for the slot, so it is sent before a
+// streaming consumer is disconnected. In the other order, the consumer may reconnect first.
+func (s *Syncer) flagSlot(ctx context.Context, c pgsql.Querier, one slot) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	sender, err := s.o.Server.Dial(ctx, "postgres", kept.Spare)
+	if err != nil {
+		return err
+	}
+	defer sender.Drop()
+	done := make(chan error, 1)
+	go func() { done <- sender.Do(ctx, "ALTER_REPLICATION_SLOT "+pgsql.Ident(one.name)+" (FAILOVER true)") }()
+	select {
+	case err := <-done:
+		return err
+	case <-time.After(100 * time.Millisecond):
+	}
+	rows, err := c.Rows(ctx, `SELECT pg_terminate_backend(pid) FROM pg_replication_slots JOIN pg_stat_replication
+		ON pid = active_pid WHERE state IN ('catchup', 'streaming') AND slot_name = `+pgsql.Quote(one.name))
+	if len(rows) > 0 {
+		s.o.Log.Info("disconnected a slot's consumer once, so that it gets only commits that the standby has",
+			"slot", one.name)
+	}
+	return errors.Join(err, <-done)
+}
