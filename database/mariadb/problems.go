@@ -171,7 +171,7 @@ func (pr *probe) replicaProblems(f facts) []dbstate.Problem {
 	add(r["sql_delay"] != "0", dbstate.Problem{
 		Code: problem.Behind,
 		Text: "the replica is delayed by " + r["sql_delay"] + " s (MASTER_DELAY), and a failover would take at least that long",
-		Remedy: "list that member in database.async, or run on the delayed replica: " +
+		Remedy: mysqlbase.EndDelay +
 			"STOP SLAVE; CHANGE MASTER TO MASTER_DELAY = 0; START SLAVE", Breaks: true})
 	add(r.limited() && !r.replays(), dbstate.Problem{
 		Code: problem.NotApplying,

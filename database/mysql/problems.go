@@ -209,7 +209,7 @@ func (p *probe) replicaProblems(f facts) []dbstate.Problem {
 		// A delay may be meant to save data from a mistake, so only a human removes it.
 		{delay != "0", problem.Behind, breaks, false,
 			"SOURCE_DELAY is " + delay + " s: a failover to this replica would take at least that long",
-			"list that member in database.async, or run on the delayed replica: " +
+			mysqlbase.EndDelay +
 				"STOP REPLICA SQL_THREAD; CHANGE REPLICATION SOURCE TO SOURCE_DELAY = 0; START REPLICA"},
 		{f.on("rpl_semi_sync_source_enabled"), problem.NotApplying, warns, true,
 			problem.ApplierAwaitsAck, "SET GLOBAL rpl_semi_sync_source_enabled = OFF"},

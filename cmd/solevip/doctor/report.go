@@ -132,8 +132,8 @@ func (r report) ineligible() []Finding {
 		said := g.Verdict.Cause.Node == r.Node || slices.ContainsFunc(g.Checks, func(c api.Check) bool {
 			return c.Failing && c.Weight == 0
 		})
-		isUnfit := g.Role == "fault" && !g.CanTakeOver(r.Node) && !r.IsLeftOutOfReaders(g)
-		if isUnfit && !said && g.Verdict.State != api.StateDown {
+		isIneligible := g.Role == "fault" && !g.CanTakeOver(r.Node) && !r.IsLeftOutOfReaders(g)
+		if isIneligible && !said && g.Verdict.State != api.StateDown {
 			all.add(g.Name, fault(Warning, problem.NodeIneligible, "", "this node can't take over now: "+g.Reason, "").of(r.Node))
 		}
 	}

@@ -28,7 +28,7 @@ func ForReaders(cl *snapshot.Cluster, g, db *snapshot.Group) string {
 	case r.data.Primary == "":
 		return fmt.Sprintf("no primary has been chosen for %s yet", g.Config.Reads)
 	case cl.Self != r.data.Primary:
-		return r.whyReplicaIsUnfit(cl.Self)
+		return r.whyIneligible(cl.Self)
 	case !r.staysInOutage(cl.Self) && slices.ContainsFunc(g.Config.Members, r.isReadyReplica):
 		return fmt.Sprintf("the read-only VIP of %s belongs on a replica", g.Config.Reads)
 	}
@@ -45,14 +45,14 @@ type readers struct {
 }
 
 func (r readers) staysInOutage(node string) bool {
-	partner := node
+	replica := node
 	if node == r.data.Primary {
-		partner = r.data.Standby
+		replica = r.data.Standby
 	}
-	return node == r.holder && (r.cl.Outdated(r.data.Primary) || r.cl.Outdated(partner))
+	return node == r.holder && (r.cl.Outdated(r.data.Primary) || r.cl.Outdated(replica))
 }
 
-func (r readers) whyReplicaIsUnfit(node string) string {
+func (r readers) whyIneligible(node string) string {
 	switch {
 	case r.cl.Record.Nodes[node].Drain.State.Disrupts():
 		return node + " is being drained"
@@ -67,7 +67,7 @@ func (r readers) whyReplicaIsUnfit(node string) string {
 // isReadyReplica also needs the member's own word, so the primary never leaves the group to nobody.
 func (r readers) isReadyReplica(node string) bool {
 	isPresent := !r.cl.Silent(node) && !r.cl.Record.Nodes[node].Fenced || r.staysInOutage(node)
-	return node != r.data.Primary && isPresent && Obstacle(r.cl, r.g, node) == "" && r.whyReplicaIsUnfit(node) == ""
+	return node != r.data.Primary && isPresent && Obstacle(r.cl, r.g, node) == "" && r.whyIneligible(node) == ""
 }
 
 // FailsReaders reports whether a replica is no good for readers, by its own word. A node that is cut

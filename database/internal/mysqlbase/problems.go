@@ -136,3 +136,6 @@ func BlockedApplier(threads []map[string]string) string {
 	}
 	return ""
 }
+
+// EndDelay leads up to the statements that remove the delay of a member which could be promoted.
+const EndDelay = "list that member in database.async, or run on the delayed replica: "
