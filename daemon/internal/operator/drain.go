@@ -141,7 +141,7 @@ func (q *Drains) acquire(ctx context.Context, own arbiter.Drain, req api.DrainRe
 			return a, err
 		}
 	}
-	if a.Why, a.AwaitsWork = q.whyAwaitsWork(ctx, s, req.Force), isAnyWorkAwaited(s); a.Why != "" {
+	if a.Why, a.AwaitsWork = q.work.whyAwaits(ctx, q.Moves, s, req.Force), isAnyWorkAwaited(s); a.Why != "" {
 		return a, nil
 	}
 	if a.Why = whyNotSpared(snap, s, repeats); a.Why == "" && !own.State.Locked() {
@@ -161,7 +161,7 @@ func (q *Drains) acquire(ctx context.Context, own arbiter.Drain, req api.DrainRe
 		a.Attempted = err != nil && slices.ContainsFunc(h.had, func(g api.Group) bool { return !switchesOver(g) })
 	}
 	if err == nil {
-		err = q.awaitWork(ctx, req.Force) // some may have begun meanwhile
+		err = q.work.await(ctx, q.Moves, req.Force) // some may have begun meanwhile
 	}
 	if err == nil {
 		err = q.handOver(ctx, h)
@@ -176,7 +176,7 @@ func (q *Drains) acquire(ctx context.Context, own arbiter.Drain, req api.DrainRe
 		a.Attempted = err != nil && len(a.Moves) > 0
 	}
 	if err == nil {
-		err = q.awaitWork(ctx, req.Force) // last, because the command follows at once
+		err = q.work.await(ctx, q.Moves, req.Force) // last, because the command follows at once
 	}
 	if err = cmp.Or(err, context.Cause(ctx)); err != nil { // no command has run, so the lock goes back
 		before.Serial, a.Why = own.Serial, err.Error()

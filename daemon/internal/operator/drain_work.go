@@ -16,12 +16,12 @@ type drainWork struct {
 	isOver bool // the limit has passed, and the log says so
 }
 
-// awaitWork fails while this node's drain must wait for running work. That is any work on its own
+// await fails while this node's drain must wait for running work. That is any work on its own
 // servers, and on those to which it hands a primary over.
-func (q *Drains) awaitWork(ctx context.Context, force bool) error {
+func (w *drainWork) await(ctx context.Context, q *Moves, force bool) error {
 	var err error
 	if !force {
-		err = q.checkWork(ctx, func(_, primary string) proof.Step {
+		err = checkWork(ctx, q, func(_, primary string) proof.Step {
 			return proof.Step{Moves: primary == q.Self, Stops: q.Self}
 		})
 	}
@@ -34,25 +34,25 @@ func (q *Drains) awaitWork(ctx context.Context, force bool) error {
 		if err != nil {
 			return err
 		}
-		if left := q.work.wait.Extend(cl.Now); left > 0 {
+		if left := w.wait.Extend(cl.Now); left > 0 {
 			awaited := api.NewAwaitedWork(running.Error(), time.Now().Add(left))
 			if err := q.Loop.ReportDrainWait(ctx, awaited); err != nil {
 				return err
 			}
 			return errors.New(awaited.Text())
 		}
-		if !q.work.isOver {
+		if !w.isOver {
 			q.Log.Warn("the drain has waited for running work up to its limit, and goes on", "work", running.All())
 		}
-		q.work.isOver = true
+		w.isOver = true
 	}
 	return q.Loop.ReportDrainWait(ctx, api.AwaitedWork{})
 }
 
-// whyAwaitsWork says for which work a drain waits before it takes the lock, or "". While another node has
+// whyAwaits says for which work a drain waits before it takes the lock, or "". While another node has
 // the lock, no server is asked.
-func (q *Drains) whyAwaitsWork(ctx context.Context, s api.Status, force bool) string {
-	if err := q.awaitWork(ctx, force || s.Drain != nil && s.Drain.Node != q.Self); err != nil {
+func (w *drainWork) whyAwaits(ctx context.Context, q *Moves, s api.Status, force bool) string {
+	if err := w.await(ctx, q, force || s.Drain != nil && s.Drain.Node != q.Self); err != nil {
 		return err.Error()
 	}
 	return ""

@@ -100,7 +100,7 @@ func (f Failback) checkWork(ctx context.Context, cutsWorkOff bool) error {
 	if f.failover || cutsWorkOff {
 		return nil
 	}
-	return f.moves.checkWork(ctx, func(group, _ string) proof.Step {
+	return checkWork(ctx, f.moves, func(group, _ string) proof.Step {
 		return proof.Step{Moves: group == f.group, To: f.move.to}
 	})
 }

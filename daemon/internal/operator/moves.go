@@ -570,3 +570,13 @@ func (q *Moves) OutOfService(ctx context.Context, req api.OutOfServiceRequest) e
 	}
 	return nil
 }
+
+// RunningWork lists the work that an operator's step would cut off. The step itself doesn't wait for it.
+func (q *Moves) RunningWork(ctx context.Context, req api.WorkRequest) ([]api.Work, error) {
+	return findWork(ctx, q, func(group, primary string) proof.Step {
+		if req.Group == "" {
+			return proof.Step{Moves: primary == req.Node}
+		}
+		return proof.Step{Moves: group == req.Group && req.To != primary, To: req.To}
+	})
+}

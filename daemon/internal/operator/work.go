@@ -12,19 +12,9 @@ import (
 	"github.com/solevip/solevip/database/proof"
 )
 
-// RunningWork lists the work that an operator's step would cut off. The step itself doesn't wait for it.
-func (q *Moves) RunningWork(ctx context.Context, req api.WorkRequest) ([]api.Work, error) {
-	return q.findWork(ctx, func(group, primary string) proof.Step {
-		if req.Group == "" {
-			return proof.Step{Moves: primary == req.Node}
-		}
-		return proof.Step{Moves: group == req.Group && req.To != primary, To: req.To}
-	})
-}
-
 // findWork has the members list their jobs, so that one counts which began a moment ago. stepOf
 // says what the planned step does to each database.
-func (q *Moves) findWork(ctx context.Context, stepOf func(group, primary string) proof.Step) ([]api.Work, error) {
+func findWork(ctx context.Context, q *Moves, stepOf func(group, primary string) proof.Step) ([]api.Work, error) {
 	snap, err := q.Loop.Snapshot(ctx)
 	if err != nil {
 		return nil, err
@@ -91,8 +81,8 @@ func (e WorkRuns) All() string {
 }
 
 // checkWork fails with [WorkRuns] if a step may cut off work.
-func (q *Moves) checkWork(ctx context.Context, stepOf func(group, primary string) proof.Step) error {
-	work, err := q.findWork(ctx, stepOf)
+func checkWork(ctx context.Context, q *Moves, stepOf func(group, primary string) proof.Step) error {
+	work, err := findWork(ctx, q, stepOf)
 	if err == nil && len(work) > 0 {
 		return WorkRuns{work}
 	}

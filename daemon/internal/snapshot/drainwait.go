@@ -7,7 +7,7 @@ import "github.com/solevip/solevip/api"
 const DrainWaitLine = "drain awaits"
 
 // DrainWait is the work for which a node's drain waits, or nil.
-func (c *Cluster) DrainWait(node string) *api.AwaitedWork {
+func DrainWait(c *Cluster, node string) *api.AwaitedWork {
 	n := c.Record.Nodes[node]
 	if n.Drain.State == "" || n.Drain.State.Disrupts() || c.Silent(node) {
 		return nil

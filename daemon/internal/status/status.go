@@ -91,7 +91,7 @@ func nodeStatus(snap *snapshot.Snapshot, n snapshot.Node, own *claim.WatchdogVie
 		m.PoweredOn, m.PowerOwed = poweredOn(cl, n.Name), powerOwed(cl, n.Name)
 		m.Barred, m.OutOfService = p.Node.Barred, cl.Record.Nodes[n.Name].OutOfService
 		m.Drain = api.DrainState(cl.Record.Nodes[n.Name].Drain.State)
-		m.DrainAwaits = cl.DrainWait(n.Name)
+		m.DrainAwaits = snapshot.DrainWait(cl, n.Name)
 		_, m.Returned = cl.FormerBoot(n.Name)
 		m.Failsafe, m.FailsafePossible = holdsByPromises(snap, n.Name), mayRenewUnseen(cl, n.Name)
 		m.Silent = cl.Silent(n.Name) && !m.Failsafe
