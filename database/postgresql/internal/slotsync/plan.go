@@ -282,9 +282,12 @@ func (p *standbyPlan) prove(v standbyView, own, theirs slot, goal wal.LSN) wal.L
 		goal = theirs.confirmed
 	}
 	switch {
-	case !own.isLogical() || own.synced || protected && (p.record.Copies[name] == proved || own.confirmed >= goal):
+	case !own.isLogical() || own.synced:
 		p.record.Copies[name] = proved
 		return 0
+	case protected && (p.record.Copies[name] == proved || own.confirmed >= goal):
+		p.record.Copies[name] = proved
+		return goal // a check writes no record, so the task must come to the same result
 	case !protected:
 		p.awaitsFeedback, goal = true, 0
 	}

@@ -25,9 +25,10 @@ func newView(major int) *standbyView {
 	return v
 }
 
-// step plans once, a second later, and carries the record over.
+// step plans as the next check does, and then as its task, which writes the record.
 func (v *standbyView) step() standbyPlan {
 	v.now = v.now.Add(time.Second)
+	v.progress = planStandby(*v).progress
 	p := planStandby(*v)
 	v.record, v.progress = p.record, p.progress
 	return p
@@ -92,7 +93,6 @@ func TestACopyGoesWhenItsSlotHasChanged(t *testing.T) {
 		v := newView(17)
 		v.step()
 		change(v)
-		v.step() // the check plans before the task does
 		p, r := v.step(), planPromotion(v.record, v.here, true, v.now)
 		if !slices.Equal(p.drop, []string{"cdc"}) || !slices.Equal(r.Doomed, p.drop) {
 			t.Errorf("%s: the standby drops %q, and a promotion %q", name, p.drop, r.Doomed)
