@@ -77,7 +77,7 @@ func steerHandOvers(ctx context.Context, q *Moves, snap *snapshot.Snapshot, req 
 		case err != nil || !p.cost.IsZero() || !p.warning.IsZero(): // there is no better target
 		case p.replaces:
 			if !req.Force {
-				err = q.requireSlots(ctx, g.Name, p.to, copyTime)
+				err = requireSlots(ctx, q, g.Name, p.to, copyTime)
 			}
 			if err == nil {
 				err = makeStandby(ctx, q.Loop, g.Name, p)

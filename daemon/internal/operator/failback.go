@@ -112,7 +112,7 @@ func (f Failback) Run(ctx context.Context, cutsWorkOff bool) (err error) {
 		return err
 	}
 	if !f.failover {
-		if err := q.requireSlots(ctx, f.group, p.to, proofTime); err != nil { // one may be newer than the plan
+		if err := requireSlots(ctx, q, f.group, p.to, proofTime); err != nil { // one may be newer than the plan
 			return err
 		}
 	}

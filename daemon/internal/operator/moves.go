@@ -67,7 +67,7 @@ func (q *Moves) attemptSwitchover(
 		err = p.refuseUnattended(req.Group)
 	}
 	if err == nil && !t.mayLoseSlots {
-		err = q.refuseSlotLoss(ctx, req.Group, p.to, request)
+		err = refuseSlotLoss(ctx, q, req.Group, p.to, request)
 	}
 	if err == nil && p.replaces && !req.DryRun {
 		req.To = p.to

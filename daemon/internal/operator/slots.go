@@ -70,7 +70,7 @@ func findSlotLoss(ctx context.Context, q *Moves, group, to string, request uint6
 }
 
 // refuseSlotLoss refuses a switchover that would lose a replication slot.
-func (q *Moves) refuseSlotLoss(ctx context.Context, group, to string, request uint64) error {
+func refuseSlotLoss(ctx context.Context, q *Moves, group, to string, request uint64) error {
 	why, err := findSlotLoss(ctx, q, group, to, request)
 	if err != nil || why.IsZero() {
 		return err
@@ -79,12 +79,12 @@ func (q *Moves) refuseSlotLoss(ctx context.Context, group, to string, request ui
 }
 
 // requireSlots waits for a target's copies, and refuses the move without them.
-func (q *Moves) requireSlots(ctx context.Context, group, to string, within time.Duration) error {
+func requireSlots(ctx context.Context, q *Moves, group, to string, within time.Duration) error {
 	request, err := awaitSlotCopies(ctx, q, group, to, within)
 	if err != nil {
 		return err
 	}
-	return q.refuseSlotLoss(ctx, group, to, request)
+	return refuseSlotLoss(ctx, q, group, to, request)
 }
 
 // listSuccessors returns the member that each of a node's primaries would hand over to, by group.
@@ -108,7 +108,7 @@ func listSuccessors(snap *snapshot.Snapshot, node string) iter.Seq2[string, stri
 // refuseLeavingSlots refuses to take a node out of service if that would lose a replication slot.
 func refuseLeavingSlots(ctx context.Context, q *Moves, snap *snapshot.Snapshot, node string) error {
 	for group, to := range listSuccessors(snap, node) {
-		if err := q.requireSlots(ctx, group, to, copyTime); err != nil {
+		if err := requireSlots(ctx, q, group, to, copyTime); err != nil {
 			return err
 		}
 	}

@@ -175,9 +175,9 @@ func adaptState(state []byte, major int) (s slot, err error) {
 	switch {
 	case len(state) < atConfirmed+8 || major >= 17 && len(state) <= atSynced,
 		order.Uint32(state[atChecksum:]) != crc32.Checksum(state[atVersion:], castagnoli):
-		return s, errors.New("its file is damaged")
+		return s, errors.New("the state file is damaged")
 	case order.Uint32(state[atPersistency:]) != 0:
-		return s, errors.New("it is still being created")
+		return s, errors.New("the slot is still being created")
 	case order.Uint32(state[atDatabase:]) == 0: // the feedback of a physical consumer would never advance here
 		clear(state[atXmin:atRestart])
 	case major >= 17: // a standby refuses to advance a slot that was once synchronized by the server
