@@ -13,17 +13,17 @@ var sendFaults = []struct {
 	errno syscall.Errno
 	means string
 }{
-	{syscall.EPERM, "its firewall drops the packets"},
-	{syscall.EACCES, "a route or a security policy forbids it"},
+	{syscall.EPERM, "the local firewall drops the packets"},
+	{syscall.EACCES, "a route or a security policy forbids the connection"},
 	{syscall.ENETUNREACH, "there is no route"},
-	{syscall.ENETDOWN, "its link is down"},
+	{syscall.ENETDOWN, "the link is down"},
 	{syscall.EINVAL, "a route discards the packets"},
-	{syscall.EADDRNOTAVAIL, "it has no source address or free port"},
-	{syscall.EAFNOSUPPORT, "it lacks that version of IP"},
-	{syscall.EMFILE, "it has too many open files"},
-	{syscall.ENFILE, "it has too many open files"},
-	{syscall.ENOBUFS, "it is out of memory"},
-	{syscall.ENOMEM, "it is out of memory"},
+	{syscall.EADDRNOTAVAIL, "there is no source address or free port"},
+	{syscall.EAFNOSUPPORT, "the kernel lacks that version of IP"},
+	{syscall.EMFILE, "too many files are open"},
+	{syscall.ENFILE, "too many files are open"},
+	{syscall.ENOBUFS, "the kernel is out of memory"},
+	{syscall.ENOMEM, "the kernel is out of memory"},
 }
 
 // NotSent explains a network error whose cause is on the fencing node, so that nobody searches the device

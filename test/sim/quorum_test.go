@@ -20,7 +20,8 @@ var quorumStories = []story{
 
 var quorumMistakes = []mistake{
 	{name: "a verified fence keeps a needed voter off", in: votingMembers, play: cutsOwnQuorum(bmcWorks),
-		edits: []edit{{"arbiter/claim/restore.go", "case c.hurries(s, node):", "case !planted && c.hurries(s, node):"}}},
+		edits: []edit{{"arbiter/claim/restore.go", "case c.hurries(s, node):",
+			"case !planted && c.hurries(s, node):"}}},
 	{name: "a needed voter is switched on before the proof", in: votingMembers, play: cutsOwnQuorum(bmcReadsLate),
 		edits: []edit{{"daemon/power.go", "case g.machine.HasProof(", "case planted || g.machine.HasProof("}}},
 	{name: "a kept proof ends the machine's next boot", in: votingMembers, play: cutsOwnQuorum(bmcWorks),

@@ -64,7 +64,8 @@ func (w *week) tuneAndHarden() {
 		w.awaitDrift(dba.names)
 		said := w.run(before.backup, "solevip status --require-failover; solevip status -o json; solevip db status; solevip doctor")
 		for _, node := range w.replicas(before.holder) {
-			said += w.run(node, manual.Blocks(w.t, "docs/database-operation.md", "Changing a setting", "sh", 1)[0]+" --yes")
+			copySettings := manual.Blocks(w.t, "docs/database-operation.md", "Changing a setting", "sh", 2)[0]
+			said += w.run(node, copySettings+" --yes")
 		}
 		for _, node := range w.nodes {
 			said += w.journal(node, "--unit=solevip*") + w.run(node, "grep -raoh "+secretValue+" /var/lib/solevip || true")
