@@ -139,14 +139,8 @@ func (q *queue) run(ctx context.Context, syns <-chan screen.Request, sockets *so
 		case <-tick.C:
 		}
 		receiveAll(syns, q.add)
-		due, over := q.state()
-		if over && q.finish(ctx, syns) {
-			return
-		}
-		if due == nil {
-			continue
-		}
-		if time.Since(asked) > placesLast {
+		due, _ := q.state()
+		if due != nil && time.Since(asked) > placesLast {
 			if n, err := askPlaces(ctx, due, within); err == nil {
 				places = n
 			} else if asked.IsZero() && ctx.Err() == nil {
@@ -155,7 +149,13 @@ func (q *queue) run(ctx context.Context, syns <-chan screen.Request, sockets *so
 			}
 			asked, within = time.Now(), placesLast
 		}
-		q.deliver(places - conns.CountOpen(sockets, q.port))
+		if due != nil {
+			q.deliver(places - conns.CountOpen(sockets, q.port))
+		}
+		// This follows the delivery, because a busy server has new attempts in every round.
+		if _, over := q.state(); over && q.finish(ctx, syns) {
+			return
+		}
 	}
 }
 

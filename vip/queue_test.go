@@ -8,8 +8,11 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/solevip/solevip/internal/host/sockdiag"
+	"github.com/solevip/solevip/internal/network/screen"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
@@ -107,4 +110,32 @@ func TestAQueueEndsWithItsDaemon(t *testing.T) {
 	if s.must(s.kernel().Sweep([]string{"db"})); s.hasQueue() {
 		t.Error("the next daemon keeps the queue")
 	}
+}
+
+func TestSteadyLoginsDoNotProlongAQueue(t *testing.T) {
+	sockets, err := sockdiag.Dial()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer sockets.Close()
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		k := &Kernel{clock: func() time.Duration { return time.Since(began) }, ports: &portControl{}}
+		q, syns := &queue{k: k, port: heldPort}, make(chan screen.Request, 100)
+		q.release(places(1<<20), nil)
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		go func() {
+			for n := uint32(0); ctx.Err() == nil; n++ {
+				syns <- screen.Request{Sequence: n}
+				time.Sleep(time.Millisecond)
+			}
+		}()
+		q.run(ctx, syns, sockets)
+		if took := time.Since(began); took > countEvery {
+			t.Errorf("a server with free places has its queue for %v", took)
+		}
+		stop()
+		time.Sleep(time.Millisecond)
+	})
 }
