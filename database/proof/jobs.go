@@ -85,8 +85,10 @@ func (k Known) ConcernedBy(step Step) (nodes []string) {
 	} else if step.Moves {
 		candidates = []string{data.Primary, step.To}
 	}
-	if k.Side(step.Stops).Reports {
+	if stops := k.Side(step.Stops); stops.Up {
 		candidates = append(candidates, step.Stops, data.Primary)
+	} else if stops.Reports { // only a repair stops a server that fails its checks, and that must not wait
+		candidates = append(candidates, data.Primary)
 	}
 	for _, node := range candidates {
 		side := k.Side(node)
