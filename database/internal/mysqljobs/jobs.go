@@ -42,8 +42,20 @@ type Server struct {
 type Finder struct {
 	mu      sync.Mutex
 	process string
-	tools   map[string]dbstate.Job // by the session's id
+	tools   map[string]toolSession // by the session's id
 }
+
+type toolSession struct {
+	job    dbstate.Job
+	seenAt time.Time // when it last showed itself as the tool's
+}
+
+// reuseTime is how long a tool's session may run other statements. A pool such as ProxySQL keeps the
+// session when the tool has ended, and gives it to other clients.
+const reuseTime = time.Minute
+
+// isReused is false for a tool that is stalled, however long that lasts.
+func (t toolSession) isReused(c Client) bool { return time.Since(t.seenAt)-c.Since > reuseTime }
 
 // A tool that doesn't name itself shows only during a statement. So the sessions are listed several times.
 const samples, samplePause = 20, 10 * time.Millisecond
@@ -53,7 +65,7 @@ func (f *Finder) Find(ctx context.Context, s Server) (out []dbstate.Job, err err
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.tools == nil || f.process != s.Process {
-		f.process, f.tools = s.Process, map[string]dbstate.Job{}
+		f.process, f.tools = s.Process, map[string]toolSession{}
 	}
 	programs := readPrograms(ctx, s)
 	clients, err := f.sampleClients(ctx, s, programs)
@@ -61,8 +73,8 @@ func (f *Finder) Find(ctx context.Context, s Server) (out []dbstate.Job, err err
 		return nil, err
 	}
 	for _, c := range clients {
-		job, isKnown := f.tools[c.ID]
-		if !isKnown {
+		job := f.tools[c.ID].job
+		if job.Kind == "" {
 			job = recognizeStatement(c)
 		}
 		if job.Session = c.Name; job.Kind != "" {
@@ -91,14 +103,14 @@ func (f *Finder) sampleClients(ctx context.Context, s Server, programs map[strin
 		}
 		isLive, mayHide := map[string]bool{}, false
 		for _, c := range clients {
-			isLive[c.ID] = true
 			if job := recognizeTool(c, programs[c.ID]); job.Kind != "" {
-				f.tools[c.ID] = job
+				f.tools[c.ID] = toolSession{job, time.Now()}
 			} else if programs[c.ID] == "" && c.Since <= time.Second {
 				mayHide = true
 			}
+			isLive[c.ID] = !f.tools[c.ID].isReused(c)
 		}
-		maps.DeleteFunc(f.tools, func(id string, _ dbstate.Job) bool { return !isLive[id] })
+		maps.DeleteFunc(f.tools, func(id string, _ toolSession) bool { return !isLive[id] })
 		if !mayHide || len(f.tools) > 0 || sample == samples {
 			return clients, nil
 		}
@@ -137,6 +149,16 @@ var (
 		`(CREATE|DROP)\s+(?:(?:OR\s+REPLACE|UNIQUE|FULLTEXT|SPATIAL|VECTOR)\s+)*(INDEX))\b`)
 )
 
+// clipStatement keeps both ends, where the tools put their marks. Searching the megabytes of a bulk load
+// would outlast the time for the list, and the server would then count as busy.
+func clipStatement(statement string) string {
+	const end = 1 << 10
+	if len(statement) <= 2*end {
+		return statement
+	}
+	return statement[:end] + " " + statement[len(statement)-end:]
+}
+
 // recognizeTool returns the job of a session that does nothing else until it ends, or zero.
 func recognizeTool(c Client, program string) dbstate.Job {
 	switch program {
@@ -145,12 +167,12 @@ func recognizeTool(c Client, program string) dbstate.Job {
 	case "mariadb-backup", "mariabackup", "xtrabackup", "mysqlbackup":
 		return dbstate.Job{Kind: dbstate.BackupJob, Tool: program}
 	}
-	switch {
-	case program == ptOSC.Tool, ptStatement.MatchString(c.Statement):
+	switch statement := clipStatement(c.Statement); {
+	case program == ptOSC.Tool, ptStatement.MatchString(statement):
 		return ptOSC
-	case ghOstStatement.MatchString(c.Statement):
+	case ghOstStatement.MatchString(statement):
 		return ghOst
-	case dumpStatement.MatchString(c.Statement) && !perconaChunk.MatchString(c.Statement):
+	case dumpStatement.MatchString(statement) && !perconaChunk.MatchString(c.Statement):
 		return dbstate.Job{Kind: dbstate.DumpJob}
 	}
 	return dbstate.Job{}

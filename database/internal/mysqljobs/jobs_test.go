@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 const dumpsTable = "SELECT /*!40001 SQL_NO_CACHE */ * FROM `orders`"
@@ -41,7 +42,8 @@ func find(t *testing.T, f *Finder, s Server) (found string) {
 }
 
 func TestFind(t *testing.T) {
-	const change = "schema change "
+	const change, mark = "schema change ", "/*pt-online-schema-change 12 copy nibble*/"
+	long := strings.Repeat("`column`, ", 1000)
 	for name, row := range map[string]struct{ program, statement, want string }{
 		"an idle client":            {"mysql", "", ""},
 		"a dump between tables":     {"mysqldump", "", "dump mysqldump"},
@@ -50,6 +52,8 @@ func TestFind(t *testing.T) {
 		"pt-archiver's chunk":       {"pt-archiver", dumpsTable + " FORCE INDEX(`PRIMARY`)", ""},
 		"a paused migration":        {"/usr/bin/pt-online-schema-change", "", change + ptOSC.Tool},
 		"its chunk":                 {"perl", "INSERT /*pt-online-schema-change 12 copy nibble*/", change + ptOSC.Tool},
+		"its chunk of a wide table": {"perl", "INSERT " + long + mark, change + ptOSC.Tool},
+		"the rows of a bulk load":   {"mysql", "INSERT " + long + mark + long, ""},
 		"gh-ost's chunk":            {"", "insert /* gh-ost shop.t */ ignore into `_t_gho`", change + "gh-ost"},
 		"a clone":                   {"mysql", "clone local data directory = '/b'", "backup CLONE"},
 		"an ALTER after a comment":  {"mysql", "/* v7 */ alter online table t force", change + "ALTER TABLE"},
@@ -77,4 +81,25 @@ func TestAToolWithoutANameIsSampledAndRemembered(t *testing.T) {
 			t.Errorf("another session with that id: got %q", got)
 		}
 	})
+}
+
+func TestAToolsSessionIsForgottenWhenAPoolReusesIt(t *testing.T) {
+	for name, row := range map[string]struct {
+		idle time.Duration
+		want string
+	}{
+		"a stalled dump":         {10 * time.Minute, "dump"},
+		"other clients use that": {0, ""},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var f Finder
+			s := serverWith("", dumpsTable)
+			find(t, &f, s)
+			time.Sleep(10 * time.Minute)
+			s.Clients = func(context.Context) ([]Client, error) { return []Client{{ID: "7", Since: row.idle}}, nil }
+			if got := find(t, &f, s); got != row.want {
+				t.Errorf("%s: got %q, want %q", name, got, row.want)
+			}
+		})
+	}
 }
