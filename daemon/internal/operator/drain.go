@@ -238,9 +238,13 @@ func (q *Drains) Check(ctx context.Context) {
 	self := q.Client.Newest().Nodes[q.Self]
 	own := self.Drain
 	var err error
+	// A lock outlasts its client, but the wait must not: it keeps the other nodes' drains from timing out.
+	if q.unasked++; q.unasked >= lapseChecks && q.work.isReported {
+		err = q.work.endReport(ctx, q.Moves)
+	}
 	switch own.State {
 	case arbiter.DrainWaiting:
-		if q.unasked++; q.unasked >= lapseChecks {
+		if q.unasked >= lapseChecks {
 			err = q.set(ctx, &own, "")
 		}
 	case arbiter.DrainSwitching: // the request has ended with a former daemon, or without an answer

@@ -12,8 +12,9 @@ import (
 
 // drainWork is a drain's wait for running work.
 type drainWork struct {
-	wait   workwait.Wait
-	isOver bool // the limit has passed, and the log says so
+	wait       workwait.Wait
+	isOver     bool // the limit has passed, and the log says so
+	isReported bool // this node's beats may name the work
 }
 
 // await fails while this node's drain must wait for running work. That is any work on its own
@@ -36,6 +37,7 @@ func (w *drainWork) await(ctx context.Context, q *Moves, force bool) error {
 		}
 		if left := w.wait.Extend(cl.Now); left > 0 {
 			awaited := api.NewAwaitedWork(running.Error(), time.Now().Add(left))
+			w.isReported = true
 			if err := q.Loop.ReportDrainWait(ctx, awaited); err != nil {
 				return err
 			}
@@ -46,7 +48,14 @@ func (w *drainWork) await(ctx context.Context, q *Moves, force bool) error {
 		}
 		w.isOver = true
 	}
-	return q.Loop.ReportDrainWait(ctx, api.AwaitedWork{})
+	return w.endReport(ctx, q)
+}
+
+// endReport says that the drain waits for no work.
+func (w *drainWork) endReport(ctx context.Context, q *Moves) error {
+	err := q.Loop.ReportDrainWait(ctx, api.AwaitedWork{})
+	w.isReported = w.isReported && err != nil
+	return err
 }
 
 // whyAwaits says for which work a drain waits before it takes the lock, or "". While another node has
