@@ -168,3 +168,11 @@ func TestLetter(t *testing.T) {
 	}
 	golden.Compare(t, "testdata/letter.txt", b.String())
 }
+
+func TestAFailoverEventHasTheFork(t *testing.T) {
+	c := api.Change{Kind: api.ChangeFailover, From: "db1", To: "db2", Fork: "0-1-42"}
+	events := newStory().Changed(noon, "mysql", c)
+	if len(events) != 1 || !strings.Contains(string(events[0].JSON()), `"fork":"0-1-42"`) {
+		t.Errorf("the events are %+v", events)
+	}
+}

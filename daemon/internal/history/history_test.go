@@ -83,3 +83,24 @@ func TestServicesArePublishedOnceAndShownWhileTheirNodeRenews(t *testing.T) {
 		t.Error("a silent node's report is shown")
 	}
 }
+
+func TestADatabasesFailoverKeepsItsFork(t *testing.T) {
+	db1, db2 := snapshottest.Boot("db1"), snapshottest.Boot("db2")
+	cl := snapshottest.New(arbiter.Group{Epoch: 1, Holder: db2}).Cluster
+	p := NewPublisher(time.Minute, false, NewFailures([]string{"db"}))
+	var w Stopwatch
+	promoted := arbiter.Data{Primary: "db1", Former: "db2", Epoch: 2, Position: "0-1-42"}
+	for i, entry := range []arbiter.Group{
+		{Epoch: 1, Holder: db2},
+		{Epoch: 2, Holder: db1, Suspect: db2},
+		{Epoch: 2, Holder: db1, Evidence: arbiter.PowerOffVerified, Data: promoted},
+	} {
+		snapshottest.Renew(cl, time.Duration(1+4*i)*time.Second, "db1")
+		cl.Record.Groups["db"] = entry
+		p.Observe(cl, &w, "db", entry.Data.Known())
+	}
+	c, _ := p.Command(cl, api.Findings{}, nil)
+	if all := c.History.Changes(); len(all) != 1 || all[0].Fork != promoted.Position {
+		t.Errorf("published %+v", all)
+	}
+}
