@@ -238,7 +238,7 @@ func (q *Drains) Check(ctx context.Context) {
 	self := q.Client.Newest().Nodes[q.Self]
 	own := self.Drain
 	var err error
-	// A lock outlasts its client, but the wait must not: it keeps the other nodes' drains from timing out.
+	// A lock outlasts its client. The wait must not, or the other nodes' drains never time out.
 	if q.unasked++; q.unasked >= lapseChecks && q.work.isReported {
 		err = q.work.endReport(ctx, q.Moves)
 	}

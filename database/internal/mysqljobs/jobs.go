@@ -50,8 +50,8 @@ type toolSession struct {
 	seenAt time.Time // when it last showed itself as the tool's
 }
 
-// reuseTime is how long a tool's session may run other statements. A pool such as ProxySQL keeps the
-// session when the tool has ended, and gives it to other clients.
+// reuseTime is how long a tool's session may run other statements. A pool such as ProxySQL keeps
+// the session when the tool has ended, and gives it to other clients.
 const reuseTime = time.Minute
 
 // isReused is false for a tool that is stalled, however long that lasts.
@@ -149,8 +149,8 @@ var (
 		`(CREATE|DROP)\s+(?:(?:OR\s+REPLACE|UNIQUE|FULLTEXT|SPATIAL|VECTOR)\s+)*(INDEX))\b`)
 )
 
-// clipStatement keeps both ends, where the tools put their marks. Searching the megabytes of a bulk load
-// would outlast the time for the list, and the server would then count as busy.
+// clipStatement keeps both ends, where the tools put their marks. Searching the megabytes of a
+// bulk load would outlast the time for the list, and the server would then count as busy.
 func clipStatement(statement string) string {
 	const end = 1 << 10
 	if len(statement) <= 2*end {
