@@ -84,7 +84,9 @@ func TestSeats(t *testing.T) {
 		{"two in a row", "abc", "abc", []string{"", "c", "c"}, "a@a b@b -c@"},
 		{"never reached", "abc", "abc", []string{"c"}, "a@a b@b -c@"},
 		{"a learner has no seat", "abL", "abL", []string{""}, "a@a b@b"},
-		{"a member that can't be asked", "abc", "ab", []string{""}, ""},
+		{"a member that can't be asked", "abc", "ab", []string{""}, "a@a b@b c@"},
+		{"it hides no other's absence", "abc", "ab", []string{"", "b", "b"}, "a@a<a -b@b<a c@<a"},
+		{"nor does any other answer", "abc", "ab", []string{"", "ab"}, ""},
 		{"no right to list the members", "", "abc", []string{"", "b", "b"}, "//a@a -//b@b //c@"},
 		{"one endpoint is left", "abc", "abc", []string{"bc", "bc"}, "a@a<a -b@b<a -c@<a"},
 	} {

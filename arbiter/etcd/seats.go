@@ -26,10 +26,13 @@ type voter struct {
 	name    string
 	urls    []string // that say where it runs
 	reports []report
+	// isUnasked says that it has started, and no URL leads to it. It counts as reached, so that the
+	// seats show every need that the others prove, and no other.
+	isUnasked bool
 }
 
-// voters are the voting members, or nil if one of them can't be asked. Where etcd keeps its list from
-// this user, the members behind the endpoints are taken for all.
+// voters are the voting members, or nil if one can't be asked and none answers. Where etcd keeps its
+// list from this user, the members behind the endpoints are taken for all.
 func (r *roster) voters(reports []report) (out []voter) {
 	if len(r.members) == 0 {
 		return r.behind(reports)
@@ -39,12 +42,16 @@ func (r *roster) voters(reports []report) (out []voter) {
 			continue
 		}
 		v := voter{name: r.name(m.ID), urls: slices.Concat(m.PeerURLs, m.ClientURLs), reports: r.reportsOf(m, reports)}
-		if started := m.Name != ""; started && len(v.reports) == 0 {
+		if v.isUnasked = m.Name != "" && len(v.reports) == 0; v.isUnasked && !anyWorks(reports) {
 			return nil
 		}
 		out = append(out, v)
 	}
 	return out
+}
+
+func anyWorks(reports []report) bool {
+	return slices.ContainsFunc(reports, func(got report) bool { return got.fault() == "" })
 }
 
 func (r *roster) reportsOf(m *pb.Member, all []report) []report {
@@ -72,7 +79,7 @@ func (s *seating) seats(ctx context.Context, voters []voter, endpoints []string)
 	through, misses := s.onlyNode(ctx, endpoints), map[string]int{}
 	for _, v := range voters {
 		missed, known := s.misses[v.name]
-		if slices.ContainsFunc(v.reports, func(got report) bool { return got.fault() == "" }) {
+		if v.isUnasked || anyWorks(v.reports) {
 			misses[v.name] = 0
 		} else if known && missed+1 < missesToWarn {
 			misses[v.name] = missed + 1

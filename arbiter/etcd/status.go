@@ -37,7 +37,7 @@ type Status struct {
 	Ledger   string   // the ledger's id
 	Index    uint64   // of the newest record
 	Versions []string // of the members that answered
-	// Seats are the voting members as this node reaches them; empty when one of them can't be asked.
+	// Seats are the voting members as this node reaches them; empty when that is unknown.
 	Seats []arbiter.Seat
 }
 
