@@ -31,7 +31,7 @@ func (p *drainProof) update(cl *snapshot.Cluster, s *stepper) {
 	}
 	var facts drainproof.Facts
 	if req.Node == cl.Self {
-		facts.Unchecked = p.checkOwnParts(req, s)
+		facts.Unchecked = p.checkOwnParts(req, cl, s)
 	}
 	for _, g := range s.groups.all {
 		if _, isShared := g.o.Priority[req.Node]; g.o.Member && isShared {
@@ -45,12 +45,12 @@ func (p *drainProof) update(cl *snapshot.Cluster, s *stepper) {
 
 // checkOwnParts names a part of this node that has had no check since its update, or is "". The
 // fence devices are not due for up to a minute, so it requests their check.
-func (p *drainProof) checkOwnParts(req drainproof.Request, s *stepper) string {
+func (p *drainProof) checkOwnParts(req drainproof.Request, cl *snapshot.Cluster, s *stepper) string {
 	if req != p.report.Request && !s.o.Arbiter {
 		s.fencer.RequestChecks(func() { p.devicesCheckedFor = req })
 	}
-	switch {
-	case !s.o.Arbiter && p.devicesCheckedFor != req:
+	switch isConfirmed := s.groups.confirmOwnDevices(cl); { // the update may have broken them
+	case !isConfirmed, !s.o.Arbiter && p.devicesCheckedFor != req:
 		return "the fence devices"
 	case s.o.RecheckedAfter != nil && !s.o.RecheckedAfter(p.since):
 		return "the configuration and its programs"

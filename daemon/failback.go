@@ -14,6 +14,7 @@ import (
 	"github.com/solevip/solevip/daemon/internal/failback"
 	"github.com/solevip/solevip/daemon/internal/mailbox"
 	"github.com/solevip/solevip/daemon/internal/operator"
+	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -82,12 +83,28 @@ func (p *preemptor) tend(now time.Duration) {
 			move, o = planner.Plan(g.o.Name, f)
 			return o
 		})
+		if g.o.Protection == arbiter.ProtectFence && !f.IsFailover(cl.Self) {
+			plan = p.holdForDevices(cl, plan)
+		}
 		p.noteUnserved(now, g)
 		p.adopt(now, g, plan)
 		if plan.Move && p.underWay < mostFailbacks {
 			p.begin(g, f, move)
 		}
 	}
+}
+
+// deviceCheckLead is how long before a failback the check of this node's fence devices is requested.
+const deviceCheckLead = 4 * time.Second
+
+// holdForDevices delays a failback until another member has checked this node's fence devices again.
+// If that check fails, the next plan has the obstacle.
+func (p *preemptor) holdForDevices(cl *snapshot.Cluster, plan failback.Plan) failback.Plan {
+	isNear := plan.Scheduled && cl.Now < plan.At && plan.At-cl.Now <= deviceCheckLead
+	if plan.Move || isNear {
+		plan.Move = p.groups.confirmOwnDevices(cl) && plan.Move
+	}
+	return plan
 }
 
 // lowerPin records that a check has passed, which failed when a forced switchover chose this node. Its

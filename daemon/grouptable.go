@@ -14,6 +14,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/claim"
 	"github.com/solevip/solevip/daemon/internal/alert"
+	"github.com/solevip/solevip/daemon/internal/fencer"
 	"github.com/solevip/solevip/daemon/internal/fitness"
 	"github.com/solevip/solevip/daemon/internal/history"
 	"github.com/solevip/solevip/daemon/internal/kernelq"
@@ -29,7 +30,8 @@ import (
 
 // groupTable is all groups of this node, with their virtual routers and timers.
 type groupTable struct {
-	proof drainProof
+	proof       drainProof
+	freshChecks fencer.FreshChecks
 
 	all        []*group
 	byName     map[string]*group
@@ -175,6 +177,13 @@ func (t *groupTable) summaries(cl *snapshot.Cluster) iter.Seq[*snapshot.Group] {
 	}
 }
 
+// confirmOwnDevices is [fencer.FreshChecks.Confirm].
+func (t *groupTable) confirmOwnDevices(cl *snapshot.Cluster) bool {
+	isConfirmed, news := t.freshChecks.Confirm(cl)
+	t.changed = t.changed || news
+	return isConfirmed
+}
+
 // updateSession gives the session what the next beat reports: the groups that this node holds but
 // has not up, those that it is unfit for, its priorities, probes and database servers. It returns
 // whether any of that is new.
@@ -231,7 +240,7 @@ func (t *groupTable) updateSession(cl *snapshot.Cluster, s *claim.Session) (news
 		s.ReportEvery(proof.Every)
 	}
 	news = s.TellServers(servers) || news
-	news = s.TellRanks(t.proof.report.Line()+arbiter.Ranks(ranks, failed)) || news
+	news = s.TellRanks(t.proof.report.Line()+t.freshChecks.Lines()+arbiter.Ranks(ranks, failed)) || news
 	news = s.TellProbes(arbiter.Probes(probes)+notes.String()) || news
 	return s.SetIneligible(arbiter.Ineligible(ineligible)+replicas.String()) || news
 }

@@ -289,6 +289,7 @@ func (l *eventLoop) checkOncePerSecond(now time.Duration) {
 		l.publisher.Hurry() // the other nodes show this node's warnings
 	}
 	l.groups.proof.update(cl, l.stepper)
+	l.groups.freshChecks.Tend(cl, l.fencer, func() { l.groups.changed = true })
 	draining := cl.Record.Nodes[cl.Self].Drain.State != ""
 	if draining && l.session.Registered() && !l.reload.ending() {
 		l.mailbox.Go(l.drains.Check)

@@ -31,6 +31,8 @@ var costStories = []story{
 	{"a failback waits for a fence device", failbackPair, failbackWaitsForDevice},
 	{"a database's failback waits for a fence device", spoilable(withFailback, observed, two, goesAlone),
 		failbackWaitsForDevice},
+	{"a fence device breaks just before a failback", failbackPair, deviceBreaksBeforeFailback},
+	{"an update breaks the node's fence device", drainedPair, updateBreaksDevice},
 	{"a failback loses no failover if there is none", failbackPair, failbackWithoutFailover},
 	{"a group leaves a dead service for a member that can't be fenced", failbackPair, deadServiceIsLeft},
 	{"an operator is warned of a member that can't be fenced", addressPair, operatorIsWarned},
@@ -55,6 +57,9 @@ var costMistakes = []mistake{
 	}},
 	{name: "a failback costs the failover", in: failbackPair, play: failbackWaitsForDevice, edits: []edit{
 		{"daemon/internal/operator/failback.go", "case !failover && !wait", "case !planted && !failover && !wait"},
+	}},
+	{name: "a failback goes by an old check", in: failbackPair, play: deviceBreaksBeforeFailback, edits: []edit{
+		{"daemon/failback.go", "if plan.Move || isNear {", "if !planted && (plan.Move || isNear) {"},
 	}},
 	{name: "a failback waits for what was never better", in: failbackPair, play: failbackWithoutFailover, edits: []edit{
 		{"api/verdict/step.go", "if len(before) > 0 &&", "if !planted && len(before) > 0 &&"},
@@ -171,6 +176,30 @@ func failbackWaitsForDevice(w *World) {
 	w.showsFailback(api.FailbackWaiting)
 	first.bmc.mood, first.knownUnfenceable = bmcWorks, false
 	w.arrives(first, noticed+time.Minute)
+}
+
+func deviceBreaksBeforeFailback(w *World) {
+	first, second := w.pinnedAway()
+	first.bmc.mood, first.knownUnfenceable = bmcGone, true
+	w.resumeFailback("g1")
+	w.rests(second, w.plan.PreemptDelay+time.Minute)
+	first.bmc.mood, first.knownUnfenceable = bmcWorks, false
+	w.arrives(first, w.plan.PreemptDelay+noticed+time.Minute)
+}
+
+// updateBreaksDevice drains the standby and the primary at once. The primary must not hand over.
+func updateBreaksDevice(w *World) {
+	primary, standby := w.settled(), w.standbyNode()
+	first := w.drain(standby, succeeds)
+	for end := w.now + time.Minute; !first.ran && w.now < end; {
+		w.runTo(w.now + 100*time.Millisecond)
+	}
+	standby.bmc.mood = bmcGone
+	second := w.drain(primary, succeeds)
+	w.rests(primary, 2*time.Minute)
+	standby.bmc.mood = bmcWorks
+	w.runTo(w.now + noticed)
+	w.awaitsDrains(first, second)
 }
 
 func failbackWithoutFailover(w *World) {

@@ -305,14 +305,18 @@ func (f *Fencer) Monitor(ctx context.Context) {
 	f.devices.Monitor(ctx, f.checkRequests, f.RecordChecks)
 }
 
-// RequestChecks has all devices checked once more. The loop then calls done, unless a later request
-// has replaced this one.
+// RequestChecks has all devices checked once more. The loop then calls done. Requests that wait for
+// the same round share it.
 func (f *Fencer) RequestChecks(done func()) {
+	earlier := func() {}
 	select {
-	case <-f.checkRequests:
+	case earlier = <-f.checkRequests:
 	default:
 	}
-	f.checkRequests <- func() { f.mailbox.Post(func(time.Duration) { done() }) }
+	f.checkRequests <- func() {
+		earlier()
+		f.mailbox.Post(func(time.Duration) { done() })
+	}
 }
 
 // recordResult counts a fence, and stores what it showed of the devices. It runs outside of the
