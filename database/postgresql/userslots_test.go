@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -106,8 +107,8 @@ func (n *node) handSlotsTo(standby *node) {
 	n.returnTo(standby)
 }
 
-// receive starts pg_recvlogical at a position, and returns what it has received so far.
-func (n *node) receive(slot, from string) (received func() string) {
+// receive starts pg_recvlogical at a position, and returns it with what it has received so far.
+func (n *node) receive(slot, from string) (_ *os.Process, received func() string) {
 	bin, err := programs()
 	must(n.t, err)
 	path := n.t.TempDir() + "/changes"
@@ -119,7 +120,7 @@ func (n *node) receive(slot, from string) (received func() string) {
 	c.Dir, c.Stdout, c.Stderr = "/", out, out
 	must(n.t, c.Start())
 	n.t.Cleanup(func() { c.Process.Kill(); c.Wait(); out.Close() })
-	return func() string { text, _ := os.ReadFile(path); return string(text) }
+	return c.Process, func() string { text, _ := os.ReadFile(path); return string(text) }
 }
 
 // The consumers read nothing between the moves, and a catalog changes meanwhile.
@@ -289,7 +290,7 @@ func TestAFailoverChecksTheConsumersPosition(t *testing.T) {
 		})
 	}
 	reports("cdc", "no usable copy")
-	good := b.receive("behind", behind)
+	_, good := b.receive("behind", behind)
 	b.receive("ahead", ahead)
 	b.receive("blind", "0/0")
 	reports("ahead", "has dropped")
@@ -303,6 +304,82 @@ func TestAFailoverChecksTheConsumersPosition(t *testing.T) {
 		func() bool { return strings.Contains(b.slotAlert(problem.SlotLost), "blind") })
 }
 
+func TestASubscriberWithARemovedRowLosesItsSlot(t *testing.T) {
+	tier.Lab(t)
+	a, b := newLogicalPair(t)
+	must(t, a.DisableSync(a.ctx())) // so that no version holds the subscriber back
+	subscriber := newNode(t, "subscriber")
+	subscriber.promote()
+	at := func(n *node) string {
+		return fmt.Sprintf("'host=%s port=%d dbname=postgres'", n.pg.o.Socket, n.pg.o.Port)
+	}
+	a.do("CREATE PUBLICATION feed FOR TABLE public.orders")
+	subscriber.do("CREATE SUBSCRIPTION feed CONNECTION " + at(a) + " PUBLICATION feed")
+	subscriber.await("the table is copied",
+		func() bool { return subscriber.get("SELECT srsubstate FROM pg_subscription_rel") == "r" })
+	b.copySlots(a, func() { a.do("SELECT pg_logical_emit_message(true, 'test', '')") })
+	_, err := b.CatchUp(b.ctx())
+	must(t, err)
+	a.order(1)
+	subscriber.await("it has the row", func() bool { return subscriber.get("SELECT id FROM public.orders") == "1" })
+	must(t, a.Kill(a.ctx()))
+	b.takeOver()
+	b.order(2) // at the position that the subscriber has passed
+	if got := b.userSlots(); got != "feed" {
+		t.Fatalf("the new primary has the slots %q", got)
+	}
+	subscriber.do("ALTER SUBSCRIPTION feed CONNECTION " + at(b))
+	b.await("the slot is dropped with an alert", func() bool {
+		return strings.Contains(b.slotAlert(problem.SlotLost), "has dropped") && b.userSlots() == ""
+	})
+}
+
+func TestAStalledConsumerStallsNoSwitchover(t *testing.T) {
+	tier.Lab(t)
+	a, b := newLogicalPair(t)
+	a.do(createLogical)
+	b.copySlots(a)
+	consumer, _ := a.receive("cdc", "0/0")
+	a.await("the consumer streams",
+		func() bool { return a.get("SELECT active FROM pg_replication_slots WHERE slot_name = 'cdc'") == "true" })
+	must(t, consumer.Signal(syscall.SIGSTOP))
+	a.do("INSERT INTO public.orders SELECT id, repeat('x', 1000) FROM generate_series(1, 2000) AS id")
+	a.handSlotsTo(b)
+	if got := b.consume("cdc"); len(got) != 2000 {
+		t.Errorf("the consumer gets %d orders", len(got))
+	}
+}
+
+// Release 0.5.0 has left the copies to the server.
+func TestACopyThatTheServerHasSynchronizedIsTakenOver(t *testing.T) {
+	tier.Lab(t)
+	a, b := newLogicalPair(t)
+	if a.major() < 17 {
+		tier.Skip(t, tier.Inapplicable, "needs PostgreSQL 17 or later, in SOLEVIP_POSTGRESQL")
+	}
+	b.do("ALTER SYSTEM SET sync_replication_slots = on", "ALTER SYSTEM SET hot_standby_feedback = on",
+		"SELECT pg_reload_conf()")
+	a.do("SELECT pg_create_logical_replication_slot('cdc', 'test_decoding', false, false, true)")
+	synced := func() bool {
+		return b.get("SELECT count(*) FROM pg_replication_slots WHERE synced AND NOT temporary") == "1"
+	}
+	b.await("the server has copied the slot", func() bool {
+		a.do("SELECT pg_log_standby_snapshot()")
+		a.consume("cdc")
+		return synced()
+	})
+	a.order(1)
+	restarts := 0
+	b.await("the copy is solevip's", func() bool { restarts += b.copySlots(a); return !synced() })
+	if restarts > 1 {
+		t.Errorf("the standby has restarted %d times", restarts)
+	}
+	a.handSlotsTo(b)
+	if got := b.consume("cdc"); !slices.Equal(got, []string{"1"}) {
+		t.Errorf("the consumer gets the orders %v", got)
+	}
+}
+
 func TestConsumersWaitForTheStandby(t *testing.T) {
 	tier.Lab(t)
 	a, b := newLogicalPair(t)
@@ -310,7 +387,7 @@ func TestConsumersWaitForTheStandby(t *testing.T) {
 		tier.Skip(t, tier.Inapplicable, "needs PostgreSQL 17 or later, in SOLEVIP_POSTGRESQL")
 	}
 	a.do(createLogical)
-	received := a.receive("cdc", "0/0")
+	_, received := a.receive("cdc", "0/0")
 	streams := func() bool { return a.get("SELECT active FROM pg_replication_slots WHERE slot_name = 'cdc'") == "true" }
 	a.await("the consumer streams", streams)
 	a.await("the slot is held back", func() bool {

@@ -63,12 +63,13 @@ SELECT count(*) FILTER (WHERE wait_event = 'SyncRep') AS waiting, max(wait_event
 	max(pid) FILTER (WHERE backend_type = 'startup') AS applier, bool_or(backend_type = 'startup' AND ` + inConflict + `) AS blocked FROM pg_stat_activity;
 ` + SlotsQuery
 
-// SlotsQuery lists the replication slots. Columns that an older version lacks are NULL.
+// SlotsQuery lists the replication slots. Columns that an older version lacks are NULL. It reads the
+// sessions anew, because a consumer may have connected since the transaction first read them.
 const SlotsQuery = `SELECT slot_name AS name, active, active_pid AS pid, temporary, database, plugin,
 	datoid || ' ' || plugin AS decodes, restart_lsn AS restart, confirmed_flush_lsn AS confirmed, s.xmin, catalog_xmin,
 	newer->>'two_phase' AS two_phase, newer->>'failover' AS failover, newer->>'synced' AS synced,
 	wal_status = 'lost' OR newer->>'conflicting' = 'true' OR newer->>'invalidation_reason' IS NOT NULL AS invalid,
-	CASE WHEN active AND plugin IS NOT NULL THEN
+	CASE WHEN active AND plugin IS NOT NULL AND pg_stat_clear_snapshot()::text = '' THEN
 		(SELECT query FROM pg_stat_get_activity(active_pid) WHERE backend_type = 'walsender') END AS command
 	FROM pg_replication_slots AS s, to_jsonb(s) AS newer ORDER BY 1`
 

@@ -50,7 +50,8 @@ func (s *Syncer) stepPrimary(ctx context.Context, c pgsql.Querier, here server) 
 	}
 	for _, one := range p.flag {
 		if s.mayRepeat("flag "+one.name, 10*time.Second) {
-			err = errors.Join(err, s.flagSlot(ctx, c, one))
+			_, watched := p.record.Watched[one.name]
+			err = errors.Join(err, s.flagSlot(ctx, c, one, watched))
 		}
 	}
 	// A standby's new slot waits for this record, which the server writes only every 15 s.
@@ -81,7 +82,9 @@ func (s *Syncer) hasNewSlots(shared []slot) bool {
 
 // flagSlot sets a slot's failover property. The command waits for the slot, so it is sent before a
 // streaming consumer is disconnected. In the other order, the consumer may reconnect first.
-func (s *Syncer) flagSlot(ctx context.Context, c pgsql.Querier, one slot) error {
+//
+// The consumer of a watched slot stays connected, because only its first command shows its position.
+func (s *Syncer) flagSlot(ctx context.Context, c pgsql.Querier, one slot, watched bool) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	sender, err := s.o.Server.Dial(ctx, "postgres", kept.Spare)
@@ -95,6 +98,11 @@ func (s *Syncer) flagSlot(ctx context.Context, c pgsql.Querier, one slot) error 
 	case err := <-done:
 		return err
 	case <-time.After(100 * time.Millisecond):
+	}
+	if watched {
+		cancel()
+		<-done
+		return nil
 	}
 	rows, err := c.Rows(ctx, `SELECT pg_terminate_backend(pid) FROM pg_replication_slots JOIN pg_stat_replication
 		ON pid = active_pid WHERE state IN ('catchup', 'streaming') AND slot_name = `+pgsql.Quote(one.name))
