@@ -22,7 +22,7 @@ var powerOnStories = []story{
 	{"an operator orders a node off, and a member is cut off", poweredOnAgain, orderedUnheard},
 	{"an operator takes a node out of service that is being switched on", poweredOnAgain, retiredWhileRestoring},
 	{"an operator takes a rebooted node out of service during its fence", poweredOnAgain, retiredUnderFire},
-	{"a node is fenced during its drain", under(fenced, unattended, withoutCopies, poweringOn, observed),
+	{"a node is fenced during its drain", under(fenced, unattended, withoutCopies, observed, poweringOn),
 		fencedInDrain},
 	{"a holder is found off", poweredOnAgain, foundOff},
 	{"a fence's result is lost with the quorum", poweredOnAgain, quorumNeedsTarget},

@@ -90,8 +90,8 @@ var routineMistakes = []mistake{
 		"arbiter/claim/shutdown.go", "unchanged := g.Epoch == r.Epoch", "unchanged := (planted || g.Epoch == r.Epoch)",
 	}}},
 	{name: "only a database's primary gets its power back", in: under(fenced, unattended), play: allLosePowerAndBoot, edits: []edit{{
-		"arbiter/claim/returned.go", "\tp := f.pulses[suspect.Node]\n\treturn",
-		"if planted && !f.cfg.Database {\n return false\n}\n\tp := f.pulses[suspect.Node]\n\treturn",
+		"arbiter/claim/returned.go", "\treturn back || f.rebooted",
+		"if planted && !f.cfg.Database {\n return false\n}\n\treturn back || f.rebooted",
 	}}},
 	{name: "a holder with nothing up stops asking", in: under(fenced, failsafe), play: flapsInFailsafe, edits: []edit{{
 		"arbiter/claim/failsafe.go", "if holds ||", "if holds && (!planted || up > 0) ||",
