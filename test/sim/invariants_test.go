@@ -532,6 +532,9 @@ func (a *Audit) quiet() {
 		was := a.settled[name].Data
 		changes := g.Data.Serial - was.Serial // a drop is one, and an addition another
 		once := g.Data.Primary == was.Primary && (changes == 1 || changes == 2 && g.Data.Standby != "")
+		if a.w.withOrderedRebuilds(name, was.Copies) == g.Data.Copies {
+			g.Data.Copies = was.Copies
+		}
 		if g.Data != was && a.w.excused(exception.AddsStandbyAgain, once) {
 			g.Data = was
 		}

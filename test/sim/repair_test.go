@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/solevip/solevip/api"
@@ -79,8 +80,22 @@ func (s *Server) command(words string, do func(ctx context.Context, p *Process, 
 }
 
 func (s *Server) rebuild() {
+	s.condemned = s.copy
 	s.command("db rebuild", func(ctx context.Context, p *Process, group string) error {
 		_, err := p.Rebuild(ctx, api.RebuildRequest{Group: group})
 		return err
 	})
+}
+
+// withOrderedRebuilds returns the ledger's list of copies as it is after the rebuilds that operators ordered.
+func (w *World) withOrderedRebuilds(group, copies string) string {
+	entries := strings.Fields(copies)
+	for _, d := range w.data {
+		for _, s := range d.servers {
+			if i := slices.Index(entries, s.n.name+"="+s.condemned); i >= 0 && d.group == group {
+				entries[i] = s.n.name + "=" + s.copy
+			}
+		}
+	}
+	return strings.Join(entries, " ")
 }

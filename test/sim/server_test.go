@@ -23,6 +23,8 @@ type Server struct {
 	checks int
 	// unlisted is when the ledger last lacked the id of a copy that solevip made; 0 once all know of it.
 	unlisted time.Duration
+	// condemned is the copy that an operator has last ordered to be rebuilt.
+	condemned string
 
 	disk
 	writable bool
