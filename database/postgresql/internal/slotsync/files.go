@@ -60,12 +60,26 @@ func (f fetcher) fetch(ctx context.Context, slots []slot, remove []string, room 
 			return err
 		}
 	}
+	if err := f.pruneWAL(slots); err != nil {
+		return err
+	}
 	for _, s := range slots {
 		if err := f.fetchSlot(ctx, s.name); err != nil {
 			return fmt.Errorf("copy of the replication slot %s: %w", s.name, err)
 		}
 	}
 	return f.dir.Write(roomFile, room)
+}
+
+// pruneWAL removes the fetched files that the consumers have passed. A restart may wait for days.
+func (f fetcher) pruneWAL(slots []slot) (err error) {
+	for _, file := range listDir(f.dir, walNursery) {
+		start, _ := segmentStart(file, f.segment)
+		if !slices.ContainsFunc(slots, func(s slot) bool { return s.restart != 0 && s.restart < start+f.segment }) {
+			err = errors.Join(err, f.dir.Remove(walNursery+"/"+file))
+		}
+	}
+	return err
 }
 
 func (f fetcher) fetchSlot(ctx context.Context, name string) error {
