@@ -275,9 +275,13 @@ func (p *standbyPlan) plantAfter(v standbyView, theirs slot, waited, patience ti
 //
 // The primary's slot protects those rows only for the changes after its own position. So the copy
 // must reach a position that this slot had while the feedback was already in force.
+//
+// The primary never lowers the horizon of a standby's feedback. A copy that is older than that horizon
+// is protected only while it is at the position of the primary's slot.
 func (p *standbyPlan) prove(v standbyView, own, theirs slot, goal wal.LSN) wal.LSN {
 	name, kept := own.name, v.primary.keepsRowsFrom
-	protected := v.here.decodesAsStandby() || kept != 0 && int32(own.catalogXmin-kept) >= 0
+	caughtUp := own.confirmed >= theirs.confirmed
+	protected := v.here.decodesAsStandby() || kept != 0 && (caughtUp || int32(own.catalogXmin-kept) >= 0)
 	if goal == 0 || v.record.Timeline != v.primary.timeline {
 		goal = theirs.confirmed
 	}
@@ -309,6 +313,7 @@ func planPromotion(was record, here server, handedOver bool, now time.Time) reco
 	for _, s := range here.slots {
 		serves := slices.Contains(was.Wanted, s.name) && !slices.Contains(was.Lacking, s.name) && !s.invalid
 		switch {
+		case was.Timeline == "": // it has followed nobody, so it may be a primary that has only restarted
 		case !serves && was.Copies[s.name] == "":
 			r.Own = append(r.Own, s.name)
 		case !serves || s.confirmed > here.at:

@@ -47,8 +47,9 @@ func TestAPromotionKeepsACopyOnlyWithItsCatalogRows(t *testing.T) {
 		keeps  bool
 	}{
 		{"the primary keeps no rows", func() { v.here.slots[0].confirmed = 200 }, false},
-		{"it keeps only newer rows", func() { v.primary.keepsRowsFrom = 701 }, false},
-		{"the consumer went on", func() { v.primary.keepsRowsFrom, v.primary.slots[0].confirmed = 700, 300 }, false},
+		{"only the idle slot keeps the older rows", func() { v.primary.keepsRowsFrom = 701 }, true},
+		{"the consumer went on, and only newer rows are kept", func() { v.primary.slots[0].confirmed = 300 }, false},
+		{"the rows are kept too late", func() { v.primary.keepsRowsFrom = 700 }, false},
 		{"the copy is there", func() { v.here.slots[0].confirmed, v.primary.slots[0].confirmed = 300, 400 }, true},
 		{"the consumer goes on", func() { v.primary.slots[0].confirmed = 500 }, true},
 		{"another member is the primary", func() { v.primary.timeline = "2" }, false},
