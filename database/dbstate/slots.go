@@ -8,7 +8,10 @@ type Slots struct {
 	Logical bool
 	// Current says that the primary's slots were read during this check.
 	Current bool
+	// HasCopies says that a replica's promotion may keep slots, even ones that were just dropped.
+	HasCopies bool
 	// Copying says that the replica is getting all of them by itself. Otherwise Remedy may say how.
+	// Without Names, the replica has yet to record a change, such as a dropped slot.
 	Copying bool
 	Remedy  string
 	// NeedsRestart says that a copy is ready for the replica's next start, and that the server runs no

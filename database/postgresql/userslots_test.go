@@ -486,3 +486,121 @@ func TestAnOperatorsSettingsForSlotsStay(t *testing.T) {
 		t.Errorf("synchronized_standby_slots is %q, and hot_standby_feedback %q", gate, feedback)
 	}
 }
+
+// A server always starts as a standby. After db init or an upgrade, it may have no record by then.
+func TestSlotsOfAPrimaryThatRestartedUnseenAreCopied(t *testing.T) {
+	tier.Lab(t)
+	a, b := newPair(t)
+	a.do(createPhysical)
+	must(t, a.Shutdown(a.ctx()))
+	a.promote()
+	must(t, a.EnableSync(a.ctx(), b.peer))
+	b.copySlots(a)
+	if got := b.userSlots(); got != "barman" {
+		t.Errorf("the standby has the slots %q", got)
+	}
+}
+
+// The primary never lowers the horizon that a standby's feedback has set.
+func TestAnIdleSlotIsCopiedBesideABusyOne(t *testing.T) {
+	tier.Lab(t)
+	a, b := newLogicalPair(t)
+	a.do(createLogical)
+	b.copySlots(a)
+	a.do("SELECT pg_create_logical_replication_slot('idle', 'test_decoding')")
+	var want []string
+	a.await("the busy slot's copy has raised the horizon", func() bool {
+		a.order(len(want))
+		want = append(want, strconv.Itoa(len(want)))
+		a.do("CHECKPOINT")
+		a.consume("cdc")
+		b.do("SELECT pg_replication_slot_advance('cdc', pg_last_wal_replay_lsn())", "SELECT pg_reload_conf()")
+		return a.get(`SELECT bool_or(age(own.catalog_xmin) < age(idle.catalog_xmin))
+			FROM pg_replication_slots AS own, pg_replication_slots AS idle
+			WHERE own.slot_name ~ '^solevip' AND idle.slot_name = 'idle'`) == "true"
+	})
+	a.do("ALTER TABLE public.orders ADD later int", "VACUUM")
+	b.copySlots(a)
+	a.handSlotsTo(b)
+	if got := b.consume("idle"); !slices.Equal(got, want) {
+		t.Errorf("the consumer gets the orders %v, want %v", got, want)
+	}
+}
+
+// awaitReadyForMove waits as a planned move does. The last check's task comes too late for the move.
+func (n *node) awaitReadyForMove() {
+	n.t.Helper()
+	n.await("a planned move may go ahead", func() bool {
+		s := n.Server.Check(n.ctx()).Slots // this starts no task
+		if s != nil && s.Current && s.Copying {
+			must(n.t, n.Upkeep(n.ctx(), dbstate.SyncSlots))
+		}
+		return s != nil && s.Current && !s.Copying
+	})
+}
+
+func TestAConsumerThatReturnsBetweenTwoMovesKeepsItsSlot(t *testing.T) {
+	tier.Lab(t)
+	a, b := newLogicalPair(t)
+	a.do(createLogical)
+	b.copySlots(a)
+	a.handSlotsTo(b)
+	a.copySlots(b)
+	b.order(1)
+	b.consume("cdc")
+	position := b.get("SELECT confirmed_flush_lsn FROM pg_replication_slots WHERE slot_name = 'cdc'")
+	b.tend()
+	a.awaitReadyForMove()
+	b.handSlotsTo(a)
+	a.order(2)
+	_, received := a.receive("cdc", position)
+	a.await("the consumer goes on", func() bool { return strings.Contains(received(), "id[bigint]:2") })
+	if alert := a.slotAlert(problem.SlotLost); alert != "" || a.userSlots() != "cdc" {
+		t.Errorf("the primary has the slots %q, and reports %q", a.userSlots(), alert)
+	}
+}
+
+func TestAMoveBringsNoDroppedSlotBack(t *testing.T) {
+	tier.Lab(t)
+	a, b := newPair(t)
+	a.do(createPhysical)
+	b.copySlots(a)
+	if !b.check().Slots.HasCopies {
+		t.Error("the standby reports no copies")
+	}
+	a.do("SELECT pg_drop_replication_slot('barman')")
+	b.awaitReadyForMove()
+	a.handSlotsTo(b)
+	if got := b.userSlots(); got != "" {
+		t.Errorf("the new primary has the slots %q", got)
+	}
+}
+
+func TestADetachDropsOnlyTheCopies(t *testing.T) {
+	tier.Lab(t)
+	a, b := newLogicalPair(t)
+	b.do("SELECT pg_create_physical_replication_slot('own', true)")
+	a.do(createPhysical, createLogical)
+	b.copySlots(a)
+	a.detach(true)
+	b.detach(false)
+	b.restartsAs(false)
+	if primary, replica := a.userSlots(), b.userSlots(); primary != "barman cdc" || replica != "own" {
+		t.Errorf("the primary has the slots %q, and the replica %q", primary, replica)
+	}
+}
+
+func TestNoSessionForACopyOutlastsAManualPromotion(t *testing.T) {
+	tier.Lab(t)
+	a, b := newLogicalPair(t)
+	a.do("CREATE DATABASE shop")
+	shop := a.sessionIn("shop", createLogical)
+	b.copySlots(a)
+	must(t, shop.Do(a.ctx(), "CREATE TABLE public.later ()", "SELECT pg_logical_slot_get_changes('cdc', NULL, NULL)"))
+	b.copySlots(a)
+	hasSession := func() bool { return b.get("SELECT count(*) FROM pg_stat_activity WHERE datname = 'shop'") != "0" }
+	b.await("the standby keeps a session", func() bool { b.tend(); return hasSession() })
+	b.do("SELECT pg_promote()")
+	b.tend()
+	b.do("SET synchronous_commit = local", "DROP DATABASE shop")
+}

@@ -13,6 +13,7 @@ import (
 type SlotReport struct {
 	Names        string `json:"names,omitempty"`
 	Logical      bool   `json:"logical,omitempty"`
+	HasCopies    bool   `json:"has_copies,omitempty"`
 	Copying      bool   `json:"copying,omitempty"`
 	Remedy       string `json:"remedy,omitempty"`
 	NeedsRestart bool   `json:"needs_restart,omitempty"`
@@ -23,7 +24,7 @@ type SlotReport struct {
 // NewSlotReport reports a check's slots.
 func NewSlotReport(s dbstate.Slots, requests map[string]uint64) *SlotReport {
 	names := arbiter.Brief(strings.Join(s.Names, ", "))
-	return &SlotReport{names, s.Logical, s.Copying, arbiter.Brief(s.Remedy), s.NeedsRestart, requests}
+	return &SlotReport{names, s.Logical, s.HasCopies, s.Copying, arbiter.Brief(s.Remedy), s.NeedsRestart, requests}
 }
 
 // Answers reports whether the slots were read after a node's request. A member that reports no
@@ -57,13 +58,15 @@ func (k Known) GuardsSlots(to string) bool {
 }
 
 // AwaitedSlotReport returns the member whose answer to a node's request a move must wait for, or "".
-// The target's answer matters only if the primary has slots.
+// The target's answer matters only if the primary has slots, or the target has copies of dropped ones.
 func (k Known) AwaitedSlotReport(to, node string, request uint64) string {
-	switch primary, target := k.primarySide(), k.Side(to); {
+	primary, target := k.primarySide(), k.Side(to)
+	hasSlots := primary.Slots != nil && primary.Slots.Names != "" || target.Slots != nil && target.Slots.HasCopies
+	switch {
 	case !k.GuardsSlots(to):
 	case !primary.Slots.Answers(node, request):
 		return primary.Node
-	case primary.Slots != nil && primary.Slots.Names != "" && target.Receiving && !target.Slots.Answers(node, request):
+	case hasSlots && target.Receiving && !target.Slots.Answers(node, request):
 		return to
 	}
 	return ""

@@ -71,6 +71,13 @@ func TestWhoseSlotsAMoveWaitsFor(t *testing.T) {
 	}
 }
 
+func TestAMoveWaitsForTheCopyOfTheLastDroppedSlot(t *testing.T) {
+	known := knownWithSlots(servingSlots("", 2), &SlotReport{HasCopies: true, Requests: map[string]uint64{"arb": 1}})
+	if got := known.AwaitedSlotReport("db2", "arb", 2); got != "db2" {
+		t.Errorf("it waits for %q", got)
+	}
+}
+
 func TestANewSlotOrAnswerIsAnnouncedAtOnce(t *testing.T) {
 	was := servingSlots("a", 1).Gist()
 	if was == servingSlots("b", 1).Gist() || was == servingSlots("a", 2).Gist() {

@@ -69,7 +69,11 @@ func (s *Syncer) checkStandby(ctx context.Context, c Reader, here server, rec re
 		busy := findRestartObstacle(ctx, c)
 		out.Slots.NeedsRestart, remedy = busy == none && s.isFetched(p), max(remedy, busy)
 	}
-	out.Slots.Copying, out.Slots.Remedy = len(p.lacks) > 0 && remedy == none, string(remedy)
+	out.Slots.HasCopies = len(rec.Wanted) > 0
+	// With an outdated record, a promotion would bring a dropped slot back. It would also compare a
+	// consumer that has returned with an earlier fork, and drop its slot.
+	outdated := !slices.Equal(rec.Wanted, p.record.Wanted) || !maps.Equal(rec.Watched, p.record.Watched)
+	out.Slots.Copying, out.Slots.Remedy = (len(p.lacks) > 0 || outdated) && remedy == none, string(remedy)
 	out.Problems = append(out.Problems, s.describeLack(*out.Slots)...)
 	return out
 }
@@ -211,6 +215,12 @@ func (s *Syncer) advanceIn(ctx context.Context, database string, to []slot) (err
 
 // errNoWAL is the code for a WAL file that was removed.
 const errNoWAL = "58P01"
+
+func (s *Syncer) hasSessions() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.sessions) > 0
+}
 
 // closeSessions closes the idle sessions in all databases but those of some slots.
 func (s *Syncer) closeSessions(except []slot) {

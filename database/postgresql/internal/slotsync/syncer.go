@@ -93,7 +93,7 @@ func (s *Syncer) Check(ctx context.Context, c Reader, f replstate.Facts) (out Re
 	out.Slots = &dbstate.Slots{Names: listNames(p.shared), Logical: hasLogical(p.shared), Current: true}
 	out.Problems = slices.Concat(describeLosses(p.record), describeLimits(here),
 		s.checkSettings(ctx, c, here, out.Slots.Logical))
-	out.Due = p.hasWork(rec, here) || s.hasNewSlots(p.shared)
+	out.Due = p.hasWork(rec, here) || s.hasNewSlots(p.shared) || s.hasSessions()
 	return out
 }
 
@@ -120,6 +120,7 @@ func (s *Syncer) Sync(ctx context.Context) error {
 	if isStandby || err != nil {
 		return err
 	}
+	s.closeSessions(nil) // after an operator's promotion, they would block DROP DATABASE
 	return s.syncPrimary(ctx)
 }
 
