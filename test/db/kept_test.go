@@ -110,6 +110,10 @@ func oldPrimaryHasTail(b *bed, primary, standby string) {
 	b.diesWithTail(primary, standby)
 	b.whole()
 	b.tailIsKept(primary, standby)
+}
+
+func oldPrimaryHasTailAndNamesIt(b *bed, primary, standby string) {
+	oldPrimaryHasTail(b, primary, standby)
 	b.namesRemoved(primary, standby)
 }
 

@@ -242,7 +242,7 @@ var scenarios = []scenario{
 		}
 	}},
 	{name: "25 old primary returns with commits that nobody acknowledged", o: options{alone: "20s"},
-		befall: oldPrimaryHasTail},
+		befall: oldPrimaryHasTailAndNamesIt},
 	{name: "26 old primary returns with a write by an administrator", befall: func(b *bed, primary, standby string) {
 		b.must(b.PowerOff(primary))
 		b.takenBy(standby)
