@@ -117,7 +117,9 @@ func (l *Lab) Command(ctx context.Context, name string, argv ...string) (*exec.C
 	if err != nil {
 		return nil, err
 	}
-	c := exec.CommandContext(ctx, "nsenter", append([]string{"--all", "--target", pid, "--wdns=/root", "--"}, argv...)...)
+	// If nsenter forks, it stops itself for good when its child is stopped, as by a soft reboot.
+	enter := []string{"--all", "--no-fork", "--target", pid, "--wdns=/root", "--", "unshare", "--fork", "--"}
+	c := exec.CommandContext(ctx, "nsenter", append(enter, argv...)...)
 	c.Env = []string{"HOME=/root", "USER=root", "LANG=C.UTF-8", "TERM=" + cmp.Or(os.Getenv("TERM"), "dumb"),
 		"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin"}
 	return c, nil
