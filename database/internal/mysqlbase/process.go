@@ -240,7 +240,10 @@ func (h *Host) Launch(ctx context.Context, options ...string) error {
 		return h.awaitListening(ctx)
 	}
 	// Starts that "db role" refused count against the unit's limit. If this fails, so does the start.
-	_ = tool.Control(ctx, "systemctl", "reset-failed", h.o.Unit)
+	// A reset during somebody else's failing start would make that one report success.
+	if state := h.Unit().Property(ctx, "ActiveState"); state != "activating" && state != "deactivating" {
+		_ = tool.Control(ctx, "systemctl", "reset-failed", h.o.Unit)
+	}
 	if err := h.Unit().MayStart(); err != nil {
 		return err
 	}
