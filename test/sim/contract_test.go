@@ -134,8 +134,14 @@ func (m *contractMember) BlockReplay(ctx context.Context) error {
 }
 
 func (m *contractMember) BeginDump(ctx context.Context) error {
-	context.AfterFunc(ctx, func() { _ = m.change(context.Background(), func(s *Server) { s.jobs = nil }) })
-	return m.change(ctx, func(s *Server) { s.jobs = aDump })
+	var dump func(*Server)
+	dump = func(s *Server) {
+		if s.jobs = nil; ctx.Err() == nil {
+			s.jobs = aDump
+			s.n.w.after(10*time.Millisecond, func() { dump(s) })
+		}
+	}
+	return m.change(ctx, dump)
 }
 
 func (m *contractMember) Route(source dbstate.Peer) (dbstate.Peer, error) { return source, nil }
