@@ -15,6 +15,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/control"
+	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/kit/tier"
@@ -582,9 +583,13 @@ func TestADetachDropsOnlyTheCopies(t *testing.T) {
 	b.do("SELECT pg_create_physical_replication_slot('own', true)")
 	a.do(createPhysical, createLogical)
 	b.copySlots(a)
+	b.upkeep.Stop()
 	a.detach(true)
 	b.detach(false)
-	b.restartsAs(false)
+	must(t, b.Kill(b.ctx()))
+	must(t, tool.Control(b.ctx(), b.pg.o.Control, "start"))
+	// The node's own Check would start tasks, and the keeper starts none on a detached server.
+	b.await("the server has restarted", func() bool { return b.Server.Check(b.ctx()).Up })
 	if primary, replica := a.userSlots(), b.userSlots(); primary != "barman cdc" || replica != "own" {
 		t.Errorf("the primary has the slots %q, and the replica %q", primary, replica)
 	}
