@@ -17,17 +17,18 @@ type Admission interface {
 	Close()
 	// Resume undoes both. The clients that have waited log in as the server has places for them.
 	Resume()
-	// Prepare makes the same true of a new primary, whose VIPs are about to come up.
-	Prepare(ctx context.Context)
+	// Prepare makes the same true of a new primary, whose VIPs are about to come up. For a short time,
+	// it has no places while lacksStandby is true.
+	Prepare(ctx context.Context, lacksStandby func() bool)
 }
 
 // openAdmission never stops a connection.
 type openAdmission struct{}
 
-func (openAdmission) Suspend(context.Context) {}
-func (openAdmission) Close()                  {}
-func (openAdmission) Resume()                 {}
-func (openAdmission) Prepare(context.Context) {}
+func (openAdmission) Suspend(context.Context)              {}
+func (openAdmission) Close()                               {}
+func (openAdmission) Resume()                              {}
+func (openAdmission) Prepare(context.Context, func() bool) {}
 
 // longestWait is how long new connections wait for a drain. Many drivers give up after 10 s, and the last
 // SYN before that leaves after 7 s. The rest of the move has the time in between.

@@ -24,10 +24,10 @@ func (a *recordedAdmission) note(call string) {
 	a.calls = append(a.calls, fmt.Sprint(call, " ", time.Since(a.began)))
 }
 
-func (a *recordedAdmission) Suspend(context.Context) { a.note("suspend") }
-func (a *recordedAdmission) Close()                  { a.note("close") }
-func (a *recordedAdmission) Resume()                 { a.note("resume") }
-func (a *recordedAdmission) Prepare(context.Context) { a.note("prepare") }
+func (a *recordedAdmission) Suspend(context.Context)              { a.note("suspend") }
+func (a *recordedAdmission) Close()                               { a.note("close") }
+func (a *recordedAdmission) Resume()                              { a.note("resume") }
+func (a *recordedAdmission) Prepare(context.Context, func() bool) { a.note("prepare") }
 
 func TestNewConnectionsWaitOnlyAsLongAsDriversDo(t *testing.T) {
 	for name, row := range map[string]struct {

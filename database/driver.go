@@ -44,6 +44,9 @@ type Abilities struct {
 	// PreparesStop says that an orderly shutdown would acknowledge waiting commits, so the unit must
 	// call [RoleChanger.PrepareStop] first.
 	PreparesStop bool
+	// Swaps says that a former primary can follow its successor without a restart. After a switchover
+	// the two then swap their roles before clients come, so no commit is asynchronous.
+	Swaps bool
 	// MarksGaps says that the log can leave writes out. A backup from before such a gap would follow
 	// the log without an error, so [Seeder.MarkGap] records the last gap in the data.
 	MarksGaps bool

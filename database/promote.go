@@ -45,8 +45,14 @@ func (k *Keeper) Promote(ctx context.Context, epoch uint64) error {
 	failpoint.Reach("keeper.promote.writable")
 	k.send(control.Promoted{Epoch: epoch})
 	k.promoted.send()
-	k.o.Admission.Prepare(ctx)
+	k.o.Admission.Prepare(ctx, k.lacksFirstStandby)
 	return nil
+}
+
+// lacksFirstStandby reports whether a new primary's commits still wait for a follower.
+func (k *Keeper) lacksFirstStandby() bool {
+	now, m := k.o.Clock(), k.view()
+	return m.GroupState().Data.Standby == "" && (k.o.Never || m.WaitsForStandby(now) > 0)
 }
 
 // makeWritable keeps this order: the server applies all that it acknowledged, its data and disks are
@@ -203,6 +209,9 @@ func (k *Keeper) promoteOrRestoreStandby(
 
 // prepareSwap reports whether a follower that has all of the log will be able to connect at once.
 func (k *Keeper) prepareSwap(ctx context.Context) bool {
+	if !k.o.Server.Abilities().Swaps {
+		return false
+	}
 	ctx, cancel := context.WithTimeout(ctx, swapTime)
 	defer cancel()
 	err := k.o.Server.PrepareSwap(ctx)

@@ -176,7 +176,6 @@ func (*server) TestDisks(context.Context) error              { return nil }
 func (*server) Flush(context.Context) error                  { return nil }
 func (*server) Drain(context.Context) error                  { return nil }
 func (*server) StepDown(context.Context)                     {}
-func (*server) PrepareSwap(context.Context) error            { return nil }
 func (*server) Trim(context.Context, string) error           { return nil }
 func (*server) IsTail(Errant, string) bool                   { return false }
 func (*server) CheckReplace(context.Context) (string, error) { return "", nil }

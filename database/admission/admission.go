@@ -103,8 +103,21 @@ func (c Control) Resume() {
 	}
 }
 
+// standbyTime is how long the clients of a new primary stay in the queue while it has no standby.
+const standbyTime = 2 * time.Second
+
 // Prepare implements [database.Admission].
-func (c Control) Prepare(ctx context.Context) { c.port.Prepare(ctx, c.places) }
+func (c Control) Prepare(ctx context.Context, lacksStandby func() bool) {
+	end := time.Now().Add(standbyTime)
+	c.port.Prepare(ctx, func(ctx context.Context) (int, error) {
+		for lacksStandby() && time.Now().Before(end) {
+			if !sleep.For(ctx, loginPoll) {
+				return 0, context.Cause(ctx)
+			}
+		}
+		return c.places(ctx)
+	})
+}
 
 // sparePlaces are for solevip's own next sessions, and for those that the server still counts just after it
 // has closed them.

@@ -75,3 +75,23 @@ func TestASuspensionWaitsForLoginsThatHaveBegun(t *testing.T) {
 		})
 	}
 }
+
+// newPrimary asks for its places as the queue does.
+type newPrimary struct{ client }
+
+func (*newPrimary) Prepare(ctx context.Context, places func(context.Context) (int, error)) {
+	_, _ = places(ctx)
+}
+
+func TestANewPrimaryHasNoPlacesWhileItsCommitsWait(t *testing.T) {
+	for standbyAfter, want := range map[time.Duration]time.Duration{0: 0, 700 * ms: 700 * ms, never: standbyTime} {
+		synctest.Test(t, func(t *testing.T) {
+			p, began := &newPrimary{}, time.Now()
+			lacksStandby := func() bool { return time.Since(began) < standbyAfter }
+			New(p, p, slog.New(slog.DiscardHandler)).Prepare(t.Context(), lacksStandby)
+			if took := time.Since(began); took != want {
+				t.Errorf("with a standby after %v, the clients wait for %v, want %v", standbyAfter, took, want)
+			}
+		})
+	}
+}

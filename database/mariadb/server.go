@@ -83,5 +83,5 @@ func (s *Server) Port() uint16 { return s.o.Port }
 
 // Abilities implements [database.Driver].
 func (*Server) Abilities() database.Abilities {
-	return database.Abilities{Trims: true, MarksGaps: true, MayDiffer: true}
+	return database.Abilities{Trims: true, Swaps: true, MarksGaps: true, MayDiffer: true}
 }

@@ -73,5 +73,5 @@ func (s *Server) Stop() {
 
 // Abilities implements [database.Driver].
 func (*Server) Abilities() database.Abilities {
-	return database.Abilities{Trims: true, PreparesStop: true, MarksGaps: true, MayDiffer: true}
+	return database.Abilities{Trims: true, PreparesStop: true, Swaps: true, MarksGaps: true, MayDiffer: true}
 }

@@ -181,7 +181,7 @@ func (c *session) restoreDelay(ctx context.Context) error {
 // StepDown does nothing, because a demoted server is shut down.
 func (*role) StepDown(context.Context) {}
 
-// PrepareSwap does nothing, because a replica can connect as soon as the server is promoted.
+// PrepareSwap does nothing, because a former primary must restart before it can follow.
 func (*role) PrepareSwap(context.Context) error { return nil }
 
 // PrepareStop has nothing to do: see [database.Abilities.PreparesStop].

@@ -17,7 +17,7 @@ type admission struct {
 func (a admission) Suspend(context.Context) { a.set(true) }
 func (a admission) Close()                  { a.set(true) }
 func (a admission) Resume()                 { a.set(false) }
-func (a admission) Prepare(context.Context) {}
+func (a admission) Prepare(context.Context, func() bool) {}
 
 func (a admission) set(suspended bool) {
 	a.p.tell("database", func() {

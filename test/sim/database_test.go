@@ -105,7 +105,7 @@ func (d *statements) until(ctx context.Context, what string, do func() (bool, er
 }
 
 func (d *statements) Abilities() database.Abilities {
-	return database.Abilities{MayDiffer: d.p.mayDiffer()}
+	return database.Abilities{Swaps: true, MayDiffer: d.p.mayDiffer()}
 }
 
 // Progress and Backlog work only where replies are held: see [holding]. That keeps other worlds quick.

@@ -154,7 +154,7 @@ func (g ledgerView) canFollowAtOnce(node string) bool {
 	m, _ := g.findMember(node)
 	s := g.serverOf(node)
 	daemonIsHealthy := m.Alive && m.Report.Note == ""
-	serverIsHealthy := s.Trusted && !s.Stopped && s.Breaks == "" && s.FullDisk == "" // PostgreSQL is restarting
+	serverIsHealthy := s.Trusted && s.Up && !s.Stopped && s.Breaks == "" && s.FullDisk == ""
 	return !g.Sealed && !m.Async && daemonIsHealthy && serverIsHealthy
 }
 

@@ -40,7 +40,9 @@ func switchover(c *cluster) {
 	clients.stop()
 	m.StepDown(c.ctx())
 	s := c.catchUp(next)
-	c.must(next, "PrepareSwap", next.PrepareSwap(c.ctx()))
+	if next.Abilities().Swaps {
+		c.must(next, "PrepareSwap", next.PrepareSwap(c.ctx()))
+	}
 	c.makeWritable(next, true)
 	c.swap(s.Position)
 }
