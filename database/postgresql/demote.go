@@ -53,10 +53,13 @@ func (r *role) shutDown(ctx context.Context, patient bool) error {
 	stop.Within = lastCheckpointTime
 	if patient && !standby {
 		run := postmaster.Run{First: stop.Postmaster, Checkpointer: r.pg.kernel().Child(all[0][0]["checkpointer"])}
-		stop.Done = func() bool { return r.pg.kernel().Emptied(run) }
+		stop.Done = func() bool { return r.pg.kernel().FinishShutdown(run) }
 		// The server lists a setting that needs a restart as an error, also one that was removed.
-		changed, err := c.Rows(ctx, "SELECT name FROM pg_file_settings WHERE error IS NOT NULL")
-		r.lifecycle.sameLimits.Store(err == nil && len(changed) == 0)
+		files, err := c.Row(ctx, `SELECT count(error) AS changed,
+			count(*) FILTER (WHERE lower(name) = 'restore_command') + length(current_setting('restore_command')) AS restores
+			FROM pg_file_settings`)
+		r.lifecycle.sameLimits.Store(err == nil && files["changed"] == "0")
+		r.lifecycle.restoresNothing.Store(err == nil && files["changed"] == "0" && files["restores"] == "0")
 		if err := c.handOver(ctx); err != nil {
 			return err
 		}

@@ -2,6 +2,8 @@ package postgresql
 
 import (
 	"context"
+	"net"
+	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -10,6 +12,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
 	"github.com/solevip/solevip/test/kit/tier"
 )
@@ -145,7 +148,7 @@ func TestAMoveWaitsForAllButThePostmaster(t *testing.T) {
 	go func() { closed <- a.Demote(a.ctx(), true) }()
 	a.await("it shuts down", func() bool { return a.pg.kernel().Stopping() || !first.Runs() })
 	must(t, first.Signal(syscall.SIGSTOP))
-	if a.pg.kernel().Emptied(postmaster.Run{First: first}) && checkpointer.Runs() {
+	if a.pg.kernel().FinishShutdown(postmaster.Run{First: first}) && checkpointer.Runs() {
 		t.Error("a server with a child counts as empty")
 	}
 	for _, p := range a.pg.processes() {
@@ -161,5 +164,33 @@ func TestAMoveWaitsForAllButThePostmaster(t *testing.T) {
 	must(t, a.Start(a.ctx(), database.Replica))
 	if a.pg.postmaster() == first || a.check().Writable {
 		t.Error("the old server goes on")
+	}
+}
+
+func TestASilentConnectionDoesNotProlongTheShutdown(t *testing.T) {
+	tier.Lab(t)
+	a, _ := newPair(t)
+	a.awaitBackground() // a checkpointer that is stopped at its work may hold a lock
+	checkpointer := a.child("checkpointer")
+	must(t, checkpointer.Signal(syscall.SIGSTOP))
+	demoted := make(chan error, 1)
+	go func() { demoted <- a.Demote(a.ctx(), true) }()
+	a.await("the shutdown has begun", a.pg.kernel().Stopping)
+	silent, err := net.Dial("tcp", a.peer.Address.String())
+	must(t, err)
+	defer silent.Close()
+	a.await("the connection has a process", func() bool {
+		return slices.ContainsFunc(a.pg.processes(), func(p local.Process) bool {
+			return p != a.pg.postmaster() && strings.HasPrefix(postmaster.Title(p), postmaster.Title(a.pg.postmaster()))
+		})
+	})
+	began := time.Now()
+	must(t, checkpointer.Signal(syscall.SIGCONT))
+	must(t, <-demoted)
+	log, err := os.ReadFile(a.dir + "/log")
+	must(t, err)
+	// A busy machine may reach the limit for the last checkpoint.
+	if strings.Contains(string(log), "immediate shutdown") && time.Since(began) < lastCheckpointTime-time.Second/2 {
+		t.Error("the shutdown has waited for the connection, and was cut short")
 	}
 }

@@ -121,9 +121,11 @@ type lifecycle struct {
 	endsAtCrash atomic.Pointer[postmaster.Run] // as last seen; nil without restart_after_crash off
 	handedOver  atomic.Pointer[local.Process]  // stopped by a switchover; nil after a start
 	sameLimits  atomic.Bool                    // that server ran with the limits that its files set
-	rewinds     atomic.Bool                    // pg_rewind is running, and was not interrupted
-	restarting  atomic.Bool                    // a step restarts the server, which counts as up
-	spaces      tablespace.Watch
+	// restoresNothing says that those files set no restore_command.
+	restoresNothing atomic.Bool
+	rewinds         atomic.Bool // pg_rewind is running, and was not interrupted
+	restarting      atomic.Bool // a step restarts the server, which counts as up
+	spaces          tablespace.Watch
 }
 
 // processState reports whether a server that doesn't respond still runs.

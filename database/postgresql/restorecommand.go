@@ -46,6 +46,9 @@ func (p *process) isolateStart(ctx context.Context) error {
 	if len(foreign) == 0 && !newMember && !p.pg.data().ReloadsRestoreCommand() {
 		return err
 	}
+	if p.lifecycle.restoresNothing.Swap(false) && p.lifecycle.handedOver.Load() != nil {
+		return err // commits wait for this start, so it saves the program
+	}
 	command, unknown := p.pg.programs.Setting(ctx, "restore_command")
 	return errors.Join(err, p.pg.autoconf().BlockArchive(unknown != nil || strings.TrimSpace(command) != ""))
 }

@@ -65,10 +65,22 @@ func servesClient(title string) bool {
 		!slices.Contains([]string{"", "initializing", "authentication", "startup"}, match[1])
 }
 
-// Emptied reports whether a shutdown has left only the postmaster, which frees the shared memory
+// FinishShutdown reports whether a shutdown has left only the postmaster, which frees the shared memory
 // and ends. The status is read before the processes, because no session begins after it.
-func (data Of) Emptied(l Run) bool {
-	return !l.Checkpointer.Runs() && data.Stopping() && slices.Equal(slices.DeleteFunc(data.Working(), collectsLog), []local.Process{l.First})
+//
+// It ends the processes of connections that came during the shutdown, and have not sent their login. The
+// server would wait for those, only to refuse them.
+func (data Of) FinishShutdown(l Run) bool {
+	if l.Checkpointer.Runs() || !data.Stopping() {
+		return false
+	}
+	left := slices.DeleteFunc(data.Working(), collectsLog)
+	for _, p := range left {
+		if gauge.StatOf(p.ID).Parent == l.First.ID && !strings.HasPrefix(Title(p), "postgres: ") {
+			_ = p.Signal(unix.SIGTERM) // one that stays only delays the stop
+		}
+	}
+	return slices.Equal(left, []local.Process{l.First})
 }
 
 // Starting reports whether the server runs, and lets nobody log in yet.
