@@ -14,6 +14,7 @@ import (
 	"github.com/solevip/solevip/database/failpoint"
 	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/internal/unit"
+	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
@@ -80,7 +81,10 @@ func (in *installer) Detach(ctx context.Context, primary bool) ([]database.Step,
 }
 
 // resetAtDetach are the settings of ALTER SYSTEM that would harm an unmanaged server.
-var resetAtDetach = []string{"synchronous_standby_names", "primary_slot_name", "synchronized_standby_slots", "default_transaction_read_only", "restart_after_crash"}
+var resetAtDetach = []string{
+	"synchronous_standby_names", "primary_slot_name", "synchronized_standby_slots", "default_transaction_read_only",
+	"restart_after_crash", autoconf.Feedback.Name,
+}
 
 // resetStatements undo those of them that are set. A slot that solevip didn't create stays in use.
 // A standby or slot that another file names, as Patroni's does, may be gone, and stays overridden.
@@ -91,6 +95,7 @@ func (c *session) resetStatements(ctx context.Context) (statements []string, err
 	for _, r := range rows {
 		switch foreign := strings.Contains(r["name"], "_slot") && r["setting"] != "" && !strings.HasPrefix(r["setting"], slots.Prefix); {
 		case foreign || !slices.Contains(resetAtDetach, r["name"]):
+		case r["name"] == autoconf.Feedback.Name && r["setting"] != autoconf.Feedback.Value: // the operator's
 		case r["overrides"] != "t":
 			statements = append(statements, "ALTER SYSTEM RESET "+r["name"])
 		case r["setting"] != "":

@@ -593,6 +593,9 @@ func TestADetachDropsOnlyTheCopies(t *testing.T) {
 	if primary, replica := a.userSlots(), b.userSlots(); primary != "barman cdc" || replica != "own" {
 		t.Errorf("the primary has the slots %q, and the replica %q", primary, replica)
 	}
+	if b.get("current_setting('hot_standby_feedback')") != "off" {
+		t.Error("the replica still delays the primary's vacuum")
+	}
 }
 
 func TestNoSessionForACopyOutlastsAManualPromotion(t *testing.T) {
