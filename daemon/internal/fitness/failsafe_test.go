@@ -46,6 +46,26 @@ func TestReadersStayThroughAnOutageOfTheLedger(t *testing.T) {
 	}
 }
 
+func TestANewPrimaryKeepsTheReadersWhileItsCommitsWait(t *testing.T) {
+	for _, waits := range []bool{false, true} {
+		snap := snapshottest.New(arbiter.Group{Data: arbiter.Data{Primary: "db1"}})
+		cl, readers := snap.Cluster, snapshottest.Group("readers", arbiter.ProtectLease, "db1", "db2")
+		cl.Self, readers.Config.Reads = "db1", "db"
+		cl.Record.Groups["readers"] = arbiter.Group{Holder: snapshottest.Boot("db1")}
+		for node, facts := range map[string]proof.Facts{
+			"db1": {Up: true, Writable: true, Waits: waits}, "db2": {Up: true, Receiving: true},
+		} {
+			n := cl.Record.Nodes[node]
+			n.Servers = arbiter.Servers(map[string]arbiter.Served{"db": {RunID: "run", Facts: facts.String()}})
+			cl.Record.Nodes[node] = n
+		}
+		snapshottest.Renew(cl, cl.Now+time.Second, "db1", "db2")
+		if why := ForReaders(cl, readers, snap.Group("db")); (why == "") != waits {
+			t.Errorf("commits wait: %v; the primary gives the readers up for %q", waits, why)
+		}
+	}
+}
+
 func TestFailsReaders(t *testing.T) {
 	for name, row := range map[string]struct {
 		state         dbstate.State

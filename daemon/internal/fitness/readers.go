@@ -29,6 +29,8 @@ func ForReaders(cl *snapshot.Cluster, g, db *snapshot.Group) string {
 		return fmt.Sprintf("no primary has been chosen for %s yet", g.Config.Reads)
 	case cl.Self != r.data.Primary:
 		return r.whyIneligible(cl.Self)
+	case r.holder == cl.Self && r.data.Standby == "" && r.known.Side(cl.Self).Waits:
+		return "" // replies may be held until it has a standby, and a move would reset those logins
 	case !r.staysInOutage(cl.Self) && slices.ContainsFunc(g.Config.Members, r.isReadyReplica):
 		return fmt.Sprintf("the read-only VIP of %s belongs on a replica", g.Config.Reads)
 	}
