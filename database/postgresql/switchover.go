@@ -17,14 +17,15 @@ import (
 const shortCheckpoint = 50 * time.Millisecond
 
 // Flush repeats checkpoints. Each writes what changed during the previous one, so they get shorter.
-// It also ends the WAL segment, which shows whether the archiver keeps up.
+// It also ends the WAL segment, because the previous primary will receive the last one twice while
+// commits wait. That also shows whether the archiver keeps up.
 func (r *role) Flush(ctx context.Context) error {
 	c, err := r.conns.connect(ctx, "postgres")
 	if err != nil {
 		return err
 	}
 	defer c.Drop()
-	if err := c.Do(ctx, "SELECT pg_switch_wal() WHERE current_setting('archive_mode') = 'on'"); err != nil {
+	if err := c.Do(ctx, "SELECT pg_switch_wal()"); err != nil {
 		return err
 	}
 	for before := time.Hour; ; {
