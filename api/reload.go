@@ -17,12 +17,18 @@ func (c *Client) Reload(ctx context.Context) (Configuration, error) {
 	}
 	before := s.Configuration
 	answer, err := reloadRoute.ask(ctx, c, struct{}{})
-	if err != nil && !errors.Is(err, errEnded) || len(answer.Refused) > 0 {
+	refusal, isRefusal := errors.AsType[*Error](err)
+	overtaken := isRefusal && refusal.Overtaken
+	if err != nil && !errors.Is(err, errEnded) && !overtaken || len(answer.Refused) > 0 {
 		return answer, err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, reloadTimeout, fmt.Errorf("%w since the reload began %v ago; see the daemon's log", ErrNoDaemon, reloadTimeout))
+	tooLong := fmt.Errorf("%w since the reload began %v ago; see the daemon's log", ErrNoDaemon, reloadTimeout)
+	limited, cancel := context.WithTimeoutCause(ctx, reloadTimeout, tooLong)
 	defer cancel()
-	now, err := c.replaced(ctx, before)
+	now, err := c.replaced(limited, before)
+	if err == nil && overtaken {
+		return c.Reload(ctx)
+	}
 	now.Warnings = answer.Warnings
 	return now, err
 }

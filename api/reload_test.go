@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/solevip/solevip/api"
@@ -55,6 +56,25 @@ func TestReloadIsOverWhenTheNewFileIsInForce(t *testing.T) {
 				t.Errorf("%+v, %v", now, err)
 			}
 		})
+	}
+}
+
+// The daemon reloads by itself after a new password, just when its advice has an operator do the same.
+func TestAnOvertakenReloadIsRepeated(t *testing.T) {
+	n := &reloaded{}
+	for _, since := range []string{"1", "2", "2", "3"} {
+		n.runs = append(n.runs, api.Configuration{Since: since, InForce: true})
+	}
+	var requests atomic.Int32
+	n.reloads = func() (api.Configuration, error) {
+		if requests.Add(1) == 1 {
+			return api.Configuration{}, &api.Error{What: "another reload is in progress", Overtaken: true}
+		}
+		return api.Configuration{}, nil
+	}
+	now, err := api.NewClient(serve(t, api.Handler(n))).Reload(t.Context())
+	if err != nil || now.Since != "3" || requests.Load() != 2 {
+		t.Errorf("after %d requests: %+v, %v", requests.Load(), now, err)
 	}
 }
 

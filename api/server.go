@@ -16,6 +16,8 @@ type Error struct {
 	Hint string `json:"hint,omitempty"`
 	// Unconfirmed says that the request will be carried out if the operator confirms it.
 	Unconfirmed bool `json:"unconfirmed,omitempty"`
+	// Overtaken says that another reload is replacing the daemon, which may have read an older file.
+	Overtaken bool `json:"overtaken,omitempty"`
 }
 
 func (e *Error) Error() string { return e.What }

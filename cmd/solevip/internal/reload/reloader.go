@@ -113,7 +113,10 @@ func (r *Reloader) Reload(ctx context.Context) (api.Configuration, error) {
 		return c, context.Cause(ctx)
 	}
 	if r.replaced {
-		return c, &api.Error{What: "another reload is in progress", Hint: "if the configuration has changed since, reload again"}
+		return c, &api.Error{
+			What: "another reload is in progress", Hint: "if the configuration has changed since, reload again",
+			Overtaken: true,
+		}
 	}
 	app.NotifySystemd(r.log, sd.SdNotifyReloading+"\n"+sd.SdNotifyMonotonicUsec())
 	found, err := r.check(ctx)
