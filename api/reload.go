@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"syscall"
 	"time"
 
 	"github.com/solevip/solevip/internal/host/sleep"
@@ -11,14 +12,13 @@ import (
 
 // Reload has the daemon put its file, as it is now, into force, and returns what is in force then: Refused says why it is not the file.
 func (c *Client) Reload(ctx context.Context) (Configuration, error) {
-	s, err := c.Status(ctx)
+	before, err := c.awaitDaemon(ctx)
 	if err != nil {
 		return Configuration{}, err
 	}
-	before := s.Configuration
 	answer, err := reloadRoute.ask(ctx, c, struct{}{})
 	refusal, isRefusal := errors.AsType[*Error](err)
-	overtaken := isRefusal && refusal.Overtaken
+	overtaken := isRefusal && refusal.Overtaken || isAbsent(err)
 	if err != nil && !errors.Is(err, errEnded) && !overtaken || len(answer.Refused) > 0 {
 		return answer, err
 	}
@@ -31,6 +31,21 @@ func (c *Client) Reload(ctx context.Context) (Configuration, error) {
 	}
 	now.Warnings = answer.Warnings
 	return now, err
+}
+
+// isAbsent is also true between the two processes of a reload.
+func isAbsent(err error) bool {
+	return errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ECONNREFUSED)
+}
+
+// awaitDaemon returns what is in force. It waits briefly for a daemon that may be reloading.
+func (c *Client) awaitDaemon(ctx context.Context) (Configuration, error) {
+	for end := time.Now().Add(reloadAbsence); ; {
+		s, err := c.Status(ctx)
+		if !isAbsent(err) && !errors.Is(err, errEnded) || time.Now().After(end) || !sleep.For(ctx, reloadPause) {
+			return s.Configuration, err
+		}
+	}
 }
 
 // replaced waits until a daemon has taken the place of another one, and returns what is in force then.

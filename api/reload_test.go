@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/solevip/solevip/api"
 )
@@ -75,6 +77,16 @@ func TestAnOvertakenReloadIsRepeated(t *testing.T) {
 	now, err := api.NewClient(serve(t, api.Handler(n))).Reload(t.Context())
 	if err != nil || now.Since != "3" || requests.Load() != 2 {
 		t.Errorf("after %d requests: %+v, %v", requests.Load(), now, err)
+	}
+}
+
+func TestAReloadWaitsForADaemonThatIsBetweenItsProcesses(t *testing.T) {
+	n := &reloaded{runs: []api.Configuration{{Since: "1", InForce: true}, {Since: "2", InForce: true}}}
+	n.reloads = func() (api.Configuration, error) { return api.Configuration{}, nil }
+	runDir, socket := t.TempDir(), api.Socket(serve(t, api.Handler(n)))
+	time.AfterFunc(50*time.Millisecond, func() { _ = os.Symlink(socket, api.Socket(runDir)) })
+	if now, err := api.NewClient(runDir).Reload(t.Context()); err != nil || now.Since != "2" {
+		t.Errorf("%+v, %v", now, err)
 	}
 }
 
