@@ -14,9 +14,9 @@ type admission struct {
 	group string
 }
 
-func (a admission) Suspend(context.Context) { a.set(true) }
-func (a admission) Close()                  { a.set(true) }
-func (a admission) Resume()                 { a.set(false) }
+func (a admission) Suspend(context.Context)              { a.set(true) }
+func (a admission) Close()                               { a.set(true) }
+func (a admission) Resume()                              { a.set(false) }
 func (a admission) Prepare(context.Context, func() bool) {}
 
 func (a admission) set(suspended bool) {
