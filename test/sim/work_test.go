@@ -253,7 +253,10 @@ func drainEndsItsWait(w *World) {
 	c := w.drain(primary.n, succeeds)
 	var ends []string
 	w.keepsWorking(primary, func(kind dbstate.JobKind) { ends = append(ends, w.showsDrainWait(primary.n, kind)) })
-	if len(slices.Compact(ends)) != 1 {
+	first, _ := time.Parse(time.RFC3339, ends[0])
+	last, err := time.Parse(time.RFC3339, ends[len(ends)-1])
+	drift := workLimit/1e6*time.Duration(w.plan.Drift) + time.Second // the limit runs on the node's own clock
+	if err != nil || last.Sub(first).Abs() > drift {
 		w.fail("work", "the end of the wait has moved: %v", ends)
 	}
 	w.arrives(standby.n, 2*time.Minute)
