@@ -58,7 +58,9 @@ var workStories = []story{
 }
 
 var endlessWorkStories = []story{
-	{"a drain goes on at the limit", drainedPair, drainEndsItsWait},
+	// With a clock that drifts, the end that the status shows would move by seconds.
+	{"a drain goes on at the limit", spoilable(observed, two, goesAlone, func(p *Plan) { p.Drift = 0 }),
+		drainEndsItsWait},
 	{"a failback goes on at the limit", failbackWithWork, failbackEndsItsWait},
 }
 
@@ -253,10 +255,7 @@ func drainEndsItsWait(w *World) {
 	c := w.drain(primary.n, succeeds)
 	var ends []string
 	w.keepsWorking(primary, func(kind dbstate.JobKind) { ends = append(ends, w.showsDrainWait(primary.n, kind)) })
-	first, _ := time.Parse(time.RFC3339, ends[0])
-	last, err := time.Parse(time.RFC3339, ends[len(ends)-1])
-	drift := workLimit/1e6*time.Duration(w.plan.Drift) + time.Second // the limit runs on the node's own clock
-	if err != nil || last.Sub(first).Abs() > drift {
+	if len(slices.Compact(ends)) != 1 {
 		w.fail("work", "the end of the wait has moved: %v", ends)
 	}
 	w.arrives(standby.n, 2*time.Minute)
