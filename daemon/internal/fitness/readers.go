@@ -15,7 +15,8 @@ import (
 // group db, or "". db is nil if this node does not know that group.
 //
 // Every healthy replica is fit, and such a group never preempts, so it stays where it is. The primary
-// is fit only while no replica is. The holder stays fit while an outage of the ledger hides its lag.
+// is fit only while no replica is, or while it has the group and waits for its first standby. The holder
+// stays fit while an outage of the ledger hides its lag.
 func ForReaders(cl *snapshot.Cluster, g, db *snapshot.Group) string {
 	if db == nil {
 		db = &snapshot.Group{LedgerName: g.Config.Reads}
