@@ -233,7 +233,7 @@ groups:
         annotations:
           summary: "the primary of {{ $labels.group }} has no synchronous standby"
           description: "If the primary fails, no failover is possible. solevip db status shows why no replica is in sync."
-          runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#the-database-has-no-standby
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/database-operation.md#the-database-has-no-standby
       # Errant transactions count here only if SolevipDatabaseExtra does not report them.
       - alert: SolevipDatabaseReplica
         expr: >-
@@ -246,7 +246,7 @@ groups:
         annotations:
           summary: "{{ $labels.node }} is not a healthy replica of {{ $labels.group }}"
           description: "The replica is stalled, delayed or set up unsafely, so it can't replace the synchronous standby. solevip db status on any node shows the cause and the next step."
-          runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#a-replica-doesnt-replicate
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/database-operation.md#a-replica-doesnt-replicate
       - alert: SolevipClientsMissing
         expr: max by (cluster, group) (solevip_group_verdict_cause{code="database-clients-missing"})
         for: 30s
@@ -270,7 +270,7 @@ groups:
         annotations:
           summary: "commits of {{ $labels.group }} on {{ $labels.instance }} wait for the synchronous standby"
           description: "Clients hang for a second or more. With alone_after: never that lasts until the standby is back."
-          runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#the-database-takes-no-writes
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/database-operation.md#the-database-takes-no-writes
       - alert: SolevipDatabaseExtra
         expr: solevip_database_extra == 1
         for: 1m
@@ -278,7 +278,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has errant transactions in {{ $labels.group }}"
           description: "The server can't replicate from the primary. On that node, solevip db extra shows the transactions, and solevip db rebuild discards them."
-          runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#a-server-has-errant-transactions
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/database-operation.md#a-server-has-errant-transactions
       - alert: SolevipDatabaseProblem
         expr: solevip_database_problems{breaks="yes"} > 0
         for: 30s
@@ -286,4 +286,4 @@ groups:
         annotations:
           summary: "a crash could lose writes of {{ $labels.group }}: see {{ $labels.instance }}"
           description: "A setting of the database server puts acknowledged writes at risk. solevip db status there shows which, and the remedy."
-          runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#the-database-server-is-set-up-wrongly
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/database-operation.md#the-database-server-is-set-up-wrongly

@@ -52,21 +52,33 @@ func TestChangelogHasNumberedVersions(t *testing.T) {
 	}
 }
 
-// TestTroubleshootingNamesItsCodes lets an operator search that page for a code from the status.
-func TestTroubleshootingNamesItsCodes(t *testing.T) {
+// TestRunbooksNameTheirCodes lets an operator search the runbooks for a code from the status.
+func TestRunbooksNameTheirCodes(t *testing.T) {
 	texts, sections := documents(t), map[string]string{}
-	for _, section := range strings.Split(texts["docs/troubleshooting.md"], "\n### ")[1:] {
-		sections[headings("## " + section)[0]] = section
+	for page, chapter := range map[string]string{
+		"troubleshooting.md":    "Find your symptom",
+		"database-operation.md": "In an outage",
+	} {
+		_, runbooks, found := strings.Cut(texts["docs/"+page], "\n## "+chapter+"\n")
+		if !found {
+			t.Fatalf("docs/%s has no heading %q", page, chapter)
+		}
+		for _, section := range strings.Split(runbooks, "\n### ")[1:] {
+			sections[page+"#"+headings("## " + section)[0]] = section
+		}
 	}
 	problems, _, _ := strings.Cut(texts["docs/problems.md"], "\n## States\n")
-	rows := regexp.MustCompile(`(?m)^- \[(.*?)\]\(troubleshooting\.md#(.*?)\)`).FindAllStringSubmatch(problems, -1)
-	if len(rows) == 0 {
-		t.Fatal("docs/problems.md links no code to troubleshooting.md")
-	}
-	for _, row := range rows {
-		if code, anchor := row[1], row[2]; !strings.Contains(sections[anchor], code) {
-			t.Errorf("docs/troubleshooting.md#%s doesn't name %s", anchor, code)
+	linked := 0
+	for _, row := range regexp.MustCompile(`(?m)^- \[(.*?)\]\((.*?)\)`).FindAllStringSubmatch(problems, -1) {
+		code, link := row[1], row[2]
+		if section, isRunbook := sections[link]; isRunbook {
+			if linked++; !strings.Contains(section, code) {
+				t.Errorf("docs/%s doesn't name %s", link, code)
+			}
 		}
+	}
+	if linked == 0 {
+		t.Error("docs/problems.md links no code to a runbook")
 	}
 }
 

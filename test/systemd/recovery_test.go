@@ -19,7 +19,9 @@ func (w *week) recoverToPointInTime() {
 		return strings.NewReplacer(changes...).Replace(manual.Blocks(w.t, "docs/backups.md", heading, "sh", 1)[0])
 	}
 	p := w.prepareBackups()
-	w.run(p.standby, "cd /\n"+manual.Blocks(w.t, "docs/backups.md", "Taking a backup", "sh", 3)[kind])
+	backups := slices.Concat(manual.Blocks(w.t, "docs/postgresql.md", "Backups", "sh", 1),
+		manual.Blocks(w.t, "docs/mysql.md", "Backups", "sh", 2))
+	w.run(p.standby, "cd /\n"+backups[kind])
 	w.run(p.primary, w.engine.sql("create table precious (n int primary key); insert into precious values (42)"))
 	if w.engine.kind == nspawn.MariaDB { // one transaction in the log, and two when a client replays it
 		w.run(p.primary, w.engine.sql("set binlog_format = row; create table copied (primary key (n)) as select n from precious"))

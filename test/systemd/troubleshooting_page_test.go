@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	runbookPage = "docs/troubleshooting.md"
-	pageWidth   = 120
+	clusterPage  = "docs/troubleshooting.md"
+	databasePage = "docs/database-operation.md"
+	pageWidth    = 120
 	// steadyFor is how long an output must stay the same before -rewrite takes it.
 	steadyFor = 4 * time.Second
 )
@@ -50,17 +51,18 @@ func blocksUnder(page, heading string) (blocks []block) {
 // reader follows one runbook, block by block.
 type reader struct {
 	*site
+	page    string
 	heading string
 	blocks  []block
 	done    int
 	cured   []func() error // each fails while a symptom that was seen remains
 }
 
-func (s *site) open(t *testing.T, heading string) *reader {
+func (s *site) open(t *testing.T, page, heading string) *reader {
 	pageLock.Lock()
 	defer pageLock.Unlock()
 	s.t = t
-	return &reader{site: s, heading: heading, blocks: blocksUnder(manual.Text(t, runbookPage), heading)}
+	return &reader{site: s, page: page, heading: heading, blocks: blocksUnder(manual.Text(t, page), heading)}
 }
 
 func (r *reader) next(language string) string {
@@ -125,9 +127,9 @@ func (r *reader) see(texts ...string) (ask func() string) {
 func (r *reader) rewrite(text string) {
 	pageLock.Lock()
 	defer pageLock.Unlock()
-	page := manual.Text(r.t, runbookPage)
+	page := manual.Text(r.t, r.page)
 	b := blocksUnder(page, r.heading)[r.done-1]
-	golden.Compare(r.t, "../../"+runbookPage, page[:b.from]+wrapped(text, b.indent)+page[b.to:])
+	golden.Compare(r.t, "../../"+r.page, page[:b.from]+wrapped(text, b.indent)+page[b.to:])
 }
 
 // excerpt leaves out the tables of status, and the findings that have none of the texts.

@@ -55,7 +55,7 @@ var (
 	}
 )
 
-// TestRunbooks checks the outputs and the commands of docs/troubleshooting.md. -rewrite refreshes
+// TestRunbooks checks the outputs and the commands of the manual's runbooks. -rewrite refreshes
 // the outputs.
 func TestRunbooks(t *testing.T) {
 	tier.Long(t)
@@ -66,9 +66,9 @@ func TestRunbooks(t *testing.T) {
 		s := newSite(t, engineOf(nspawn.PostgreSQL))
 		s.followREADME()
 		s.backToDB1()
-		s.follow(t, clusterRunbooks)
+		s.follow(t, clusterPage, clusterRunbooks)
 		s.makePair()
-		s.follow(t, postgreSQLRunbooks)
+		s.follow(t, databasePage, postgreSQLRunbooks)
 	})
 	t.Run("mariadb", func(t *testing.T) {
 		need.Available(t, nspawn.Available(nspawn.MariaDB))
@@ -82,29 +82,38 @@ func TestRunbooks(t *testing.T) {
 			return w.onAll([]string{nspawn.Client}, `ssh root@db1 solevip fence test db2; ssh root@db2 solevip fence test db1
 				! ssh root@db1 solevip status | grep fence-device-unverified`)
 		})
-		w.follow(t, mariaDBRunbooks)
+		w.follow(t, databasePage, mariaDBRunbooks)
 	})
 }
 
 func TestEveryShownOutputIsProvoked(t *testing.T) {
-	page, followed := manual.Text(t, runbookPage), 0
-	for _, book := range slices.Concat(clusterRunbooks, postgreSQLRunbooks, mariaDBRunbooks) {
-		blocks := blocksUnder(page, book.heading)
-		if followed += len(blocks); len(blocks) == 0 {
-			t.Errorf("%s has no runbook %q", runbookPage, book.heading)
+	_, outage, _ := strings.Cut(manual.Text(t, databasePage), "\n## In an outage\n")
+	for name, page := range map[string]struct {
+		text  string
+		books []runbook
+	}{
+		clusterPage:  {manual.Text(t, clusterPage), clusterRunbooks},
+		databasePage: {outage, slices.Concat(postgreSQLRunbooks, mariaDBRunbooks)},
+	} {
+		followed := 0
+		for _, book := range page.books {
+			blocks := blocksUnder(page.text, book.heading)
+			if followed += len(blocks); len(blocks) == 0 {
+				t.Errorf("%s has no runbook %q", name, book.heading)
+			}
 		}
-	}
-	if all := len(codeBlock.FindAllString(page, -1)); all != followed {
-		t.Errorf("%s has %d blocks, but TestRunbooks follows %d", runbookPage, all, followed)
+		if all := len(codeBlock.FindAllString(page.text, -1)); all != followed {
+			t.Errorf("the runbooks of %s have %d blocks, but TestRunbooks follows %d", name, all, followed)
+		}
 	}
 }
 
 // follow plays runbooks in turn. Each must end with a healthy cluster.
-func (s *site) follow(t *testing.T, books []runbook) {
+func (s *site) follow(t *testing.T, page string, books []runbook) {
 	for _, book := range books {
 		began := time.Now()
 		passed := t.Run(book.heading, func(t *testing.T) {
-			r := s.open(t, book.heading)
+			r := s.open(t, page, book.heading)
 			if book.follow(r); r.done != len(r.blocks) {
 				t.Errorf("only %d of %d blocks were followed", r.done, len(r.blocks))
 			}

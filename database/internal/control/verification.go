@@ -183,7 +183,7 @@ func (m *Machine) describeDifference() []dbstate.Problem {
 	switch loader := m.Side(m.ledger.Data.Primary).Doubts.Loader; {
 	case m.verification.IsUnexplained():
 		p.Remedy = `either server may be the damaged one, so solevip replaces nothing; ` +
-			`see "The data differ" in docs/troubleshooting.md; to list the differences`
+			`see "The data differ" in docs/database-operation.md; to list the differences`
 	case loader != "":
 		p.Remedy = "wait for the end of session " + loader + " on the primary, which may be loading data; " +
 			"solevip then rebuilds this replica if that explains the difference; to list the differences"

@@ -146,7 +146,7 @@ func describeDifference(d api.Difference, primary, replica string) []string {
 	return lines
 }
 
-const manual = `see "The data differ" in docs/troubleshooting.md`
+const manual = `see "The data differ" in docs/database-operation.md`
 
 func nextSteps(a api.VerifyAnswer) (lines []string) {
 	var stale []string
