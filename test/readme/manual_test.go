@@ -1,6 +1,7 @@
 package readme
 
 import (
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -82,39 +83,39 @@ func TestRunbooksNameTheirCodes(t *testing.T) {
 	}
 }
 
-var (
-	sentenceEnd   = regexp.MustCompile(`[.?!]\**\s|\n\s*(\n|[-|] )`)
-	otherRelease  = regexp.MustCompile(`(?i)\b(earlier|older|previous)\s+(release|version)s?\b`)
-	releaseNumber = regexp.MustCompile(`(?i)(^|[^\d.])\d+\.\d+\.\d+($|[^\d.])|\b(release|version)s?\s+\d`)
-)
-
-// unnumberedReleases returns the sentences that speak of an earlier release, and don't say which.
-func unnumberedReleases(text string) []string {
-	return slices.DeleteFunc(sentenceEnd.Split(fence.ReplaceAllString(text, ""), -1), func(sentence string) bool {
-		return !otherRelease.MatchString(sentence) || releaseNumber.MatchString(sentence)
-	})
+// oldReleases returns the changelog's published releases that a text names.
+func oldReleases(changelog, text string) (named []string) {
+	numbers := regexp.MustCompile(`\d+(\.\d+)+`).FindAllString(text, -1)
+	for _, m := range regexp.MustCompile(`(?m)^## (\S+) \(\d`).FindAllStringSubmatch(changelog, -1) {
+		if slices.Contains(numbers, m[1]) {
+			named = append(named, m[1])
+		}
+	}
+	return named
 }
 
-// TestEarlierReleasesHaveNumbers lets readers tell whether a statement concerns their cluster.
-func TestEarlierReleasesHaveNumbers(t *testing.T) {
+// TestOnlyTheChangelogNamesOldReleases keeps the manual about today's program.
+func TestOnlyTheChangelogNamesOldReleases(t *testing.T) {
 	for text, want := range map[string]int{
-		"An earlier\nrelease kept it.\n":                1,
-		"Older versions wait 2.5 s. 0.4.0 does not.\n":  1,
-		"10.0.0.5 runs the previous release.\n":         1,
-		"| an older release |\n| 0.3.0 |\n":             1,
-		"Go back to the previous release, 0.3.0.\n":     0,
-		"Version 4 and earlier versions can't do it.\n": 0,
+		"As in 0.5.0.":                   1,
+		"From 0.4.0 to 0.5.0, it waits.": 2,
+		"New in 0.6.0.":                  0,
+		"10.0.5.0/24 and 0.5.0.1":        0,
 	} {
-		if got := unnumberedReleases(text); len(got) != want {
-			t.Errorf("%q: found %q, want %d sentences", text, got, want)
+		const changelog = "## 0.6.0 (unreleased)\n## 0.5.0 (2027-01-05)\n## 0.4.0 (2027-01-04)\n"
+		if got := oldReleases(changelog, text); len(got) != want {
+			t.Errorf("%q: found %q, want %d releases", text, got, want)
 		}
 	}
 	texts := documents(t)
-	delete(texts, "CHANGELOG.md")    // its headings give the numbers
-	delete(texts, "CONTRIBUTING.md") // its rules apply to every release
+	maps.Copy(texts, readmes(t))
+	changelog := texts["CHANGELOG.md"]
+	delete(texts, "CHANGELOG.md")
+	// The steps for upgrades and certificates still say from which release they lead.
+	texts["docs/operation.md"], _, _ = strings.Cut(texts["docs/operation.md"], "\n## Upgrading\n")
 	for name, text := range texts {
-		for _, sentence := range unnumberedReleases(text) {
-			t.Errorf("%s: name the release by its number: %q", name, sentence)
+		if named := oldReleases(changelog, text); len(named) > 0 {
+			t.Errorf("%s names the releases %q: move what concerns them to CHANGELOG.md", name, named)
 		}
 	}
 }

@@ -67,7 +67,7 @@ func (s *site) expectPair(want pair) {
 }
 
 func (s *site) patchEveryNode() {
-	steps, before := s.runbook("Patching by hand", 3), s.awaitPair()
+	steps, before := s.runbook("Patching by hand", 2), s.awaitPair()
 	check := func(node string) { s.repeat(strings.ReplaceAll(steps[0], "db1", node)) }
 	patch := func(node string) {
 		if node != "arb" {
@@ -82,7 +82,6 @@ func (s *site) patchEveryNode() {
 	s.show(steps[1])
 	check("db1")
 	patch("db1")
-	s.show(steps[2])
 	s.expectOneMove(before)
 }
 
