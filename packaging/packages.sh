@@ -67,7 +67,7 @@ stage_common() {
 	"$work/teller" completion fish >"$share/fish/vendor_completions.d/solevip.fish"
 
 	cp -R README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE docs packaging/examples packaging/prometheus.rules.yaml packaging/grafana.dashboard.json "$doc/"
-	cp --parents arbiter/README.md arbiter/claim/README.md database/README.md fence/README.md raftnode/README.md vip/README.md test/README.md test/bench/README.md config/example.yaml "$doc/" # the manual links to them
+	cp --parents arbiter/README.md arbiter/claim/README.md database/README.md database/*/README.md database/internal/*/README.md fence/README.md raftnode/README.md vip/README.md test/README.md test/bench/README.md config/example.yaml "$doc/" # the manual links to them
 	sed -Ei 's,\]\((\.\./)?packaging/,](\1,g' "$doc"/*.md "$doc"/docs/*.md # the links follow those files
 
 	# A copy has the modes of the checkout.

@@ -70,7 +70,7 @@ func (s Site) account(d Driver, r Route) string {
 
 // Line returns the manual's connection line for a driver and a route.
 func (s Site) Line(d Driver, r Route) (string, error) {
-	heading := map[Route]string{VIP: "With a VIP", HostList: "libpq", HAProxy: "HAProxy"}[r]
+	heading := map[Route]string{VIP: "With a VIP", HostList: "libpq", HAProxy: "With a VIP"}[r]
 	pattern := `(?m)^\| ` + regexp.QuoteMeta(d.Name) + " \\| `([^`]+)` \\|$"
 	switch {
 	case r == HostList:
@@ -82,7 +82,21 @@ func (s Site) Line(d Driver, r Route) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	if r == HAProxy {
+		if found[0], err = pointAtHAProxy(found[0]); err != nil {
+			return "", err
+		}
+	}
 	return s.localize(found[0], d, r), nil
+}
+
+// pointAtHAProxy gives a line for the VIP the host and the port that the manual names for HAProxy.
+func pointAtHAProxy(line string) (string, error) {
+	at, err := inManual("HAProxy", "the\\s+(?:host|port)\\s+`([^`]+)`", 2)
+	if err != nil {
+		return "", err
+	}
+	return strings.NewReplacer("10.0.0.100", at[0], "5432", at[1], "3306", at[1]).Replace(line), nil
 }
 
 // PgBouncerConfig returns the manual's settings for a route, and those without which PgBouncer
