@@ -169,8 +169,13 @@ type waiter struct {
 
 func (s *stage) wait(e clientEvents, addr netip.Addr) waiter {
 	s.t.Helper()
+	return s.waitFrom(s.clientFile, e, addr)
+}
+
+func (s *stage) waitFrom(from namespace, e clientEvents, addr netip.Addr) waiter {
+	s.t.Helper()
 	w := waiter{ended: make(chan error, 1)}
-	go s.inside(s.clientFile, func() {
+	go s.inside(from, func() {
 		conn, err := net.DialTimeout("tcp", netip.AddrPortFrom(addr, heldPort).String(), patience)
 		if err == nil {
 			conn.Close()

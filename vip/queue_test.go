@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -31,6 +32,13 @@ func TestQueuedClientsConnectAsPlacesGetFree(t *testing.T) {
 			s.must(k.ServerPort("db", heldPort).Resume(places(1)))
 		},
 		"the move succeeds": func(s *stage, k *Kernel, e clientEvents, waiting []Connection) {
+			// One kernel plays both holders here, and the next one must not get the previous one's copies.
+			k.mu.Lock()
+			previous := k.ports.queues[k.groups.byName["db"]]
+			k.mu.Unlock()
+			within(s.t, patience, "the copies arrive", func() bool {
+				return previous.has(waiting[0]) && previous.has(waiting[1])
+			})
 			s.must(k.Unbind("db"))
 			*e.expected = waiting
 			s.inside(s.nodeFile, func() { k.ServerPort("db", heldPort).Prepare(s.t.Context(), places(1)) })
@@ -75,6 +83,27 @@ func TestQueuedClientsConnectAsPlacesGetFree(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// A tickle beside the delivery would make a NAT router forget the new connection.
+func TestOnlyLocalClientsAreTickledBesideAQueue(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
+	s := newStage(t)
+	s.listen(heldPort)
+	k := s.kernel()
+	events := observe(k)
+	s.takeOver(k)
+	s.suspend(k, Suspension{Queue: true})
+	local := s.waitFrom(s.nodeFile, events, vip6)
+	k.mu.Lock()
+	k.ports.queues[k.groups.byName["db"]].stop() // so the next copy stays on its way
+	k.mu.Unlock()
+	s.wait(events, vip4)
+	tickled := k.ServerPort("db", heldPort).resume(places(100))
+	if !slices.Equal(slices.Compact(tickled), []Connection{local.Connection}) {
+		t.Errorf("tickles go to %v, want only %v", tickled, local.Connection)
 	}
 }
 

@@ -32,24 +32,30 @@ const maxWaiting = 1 << 14
 // suspension is a group's new connections that wait.
 type suspension struct {
 	stop context.CancelFunc // ends the recording of attempts
+	// dropsRemote is set once SYNs from other machines are dropped without a copy to a queue.
+	dropsRemote bool
 
 	mu      sync.Mutex
 	waiting []Connection
+	local   []Connection // those of waiting that come from this node's own programs
 }
 
-func (s *suspension) add(c Connection) (added bool) {
+func (s *suspension) add(c Connection, local bool) (added bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if added = len(s.waiting) < maxWaiting; added {
 		s.waiting = append(s.waiting, c)
 	}
+	if added && local {
+		s.local = append(s.local, c)
+	}
 	return added
 }
 
-func (s *suspension) all() []Connection {
+func (s *suspension) list() (all, local []Connection) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.Clone(s.waiting)
+	return slices.Clone(s.waiting), slices.Clone(s.local)
 }
 
 // Suspend makes new connections to the VIPs wait, until Resume or [Kernel.Unbind].
@@ -73,7 +79,8 @@ func (p ServerPort) suspend(g *group, s Suspension) (err error) {
 		suspended, observer := &suspension{stop: stop}, p.k.clients.observer.Load()
 		ports.suspensions[g] = suspended
 		err = unreachable.Watch(ctx, &ports.running, vips, p.port, func(a unreachable.Attempt) {
-			if c := (Connection{Local: a.To, Remote: a.From, SYN: a.Sequence}); suspended.add(c) && observer != nil {
+			c := Connection{Local: a.To, Remote: a.From, SYN: a.Sequence}
+			if suspended.add(c, a.Local) && observer != nil {
 				(*observer).Waiting(c)
 			}
 		})
@@ -87,6 +94,9 @@ func (p ServerPort) suspend(g *group, s Suspension) (err error) {
 		from = guard.LocalSenders
 	case s.ExceptLocal:
 		from = guard.RemoteSenders
+	}
+	if from != guard.LocalSenders {
+		ports.suspensions[g].dropsRemote = true
 	}
 	return errors.Join(err, ports.rules.DropSYNs(g.name, addrs, p.port, from))
 }
@@ -132,20 +142,30 @@ func (p ServerPort) Resume(places Places) error { return p.k.clients.Tickle(p.re
 
 // resume returns the attempts that no queue has. It also works while the guard is closed, because a late
 // renewal may open it again.
+//
+// An attempt must not get both a tickle and its delivery. The client answers the tickle with a reset, and
+// a NAT router then forgets the connection that the delivery has just opened. So the attempts whose
+// copies are still on their way to the queue are left to it, too.
 func (p ServerPort) resume(places Places) (waiting []Connection) {
 	p.k.mu.Lock()
 	defer p.k.mu.Unlock()
 	p.k.ports.rules.PassSYNs(p.group)
 	g := p.k.groups.byName[p.group]
-	if s := p.k.ports.suspensions[g]; s != nil {
-		waiting = s.all()
+	var local []Connection
+	s := p.k.ports.suspensions[g]
+	if s != nil {
+		waiting, local = s.list()
 		p.k.ports.stopResponder(g)
 	}
-	if q := p.k.ports.queues[g]; q != nil {
-		q.release(places, waiting)
-		waiting = slices.DeleteFunc(waiting, q.has)
+	q := p.k.ports.queues[g]
+	if q == nil {
+		return waiting
 	}
-	return waiting
+	q.release(places, waiting)
+	if s != nil && !s.dropsRemote {
+		return local
+	}
+	return slices.DeleteFunc(waiting, q.has)
 }
 
 const (

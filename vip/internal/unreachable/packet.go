@@ -64,6 +64,7 @@ func (f family) ends(packet []byte) (from, to netip.Addr) {
 type Attempt struct {
 	From, To netip.AddrPort
 	Sequence uint32
+	Local    bool // a program of this node has sent it
 }
 
 // attempt decodes a SYN that has passed the filter.
@@ -77,7 +78,11 @@ func (f family) attempt(packet []byte) (a Attempt, whole bool) {
 		return Attempt{}, false
 	}
 	tcp, order := packet[start:], binary.BigEndian
-	return Attempt{netip.AddrPortFrom(from, order.Uint16(tcp)), netip.AddrPortFrom(to, order.Uint16(tcp[2:])), order.Uint32(tcp[4:])}, true
+	return Attempt{
+		From:     netip.AddrPortFrom(from, order.Uint16(tcp)),
+		To:       netip.AddrPortFrom(to, order.Uint16(tcp[2:])),
+		Sequence: order.Uint32(tcp[4:]),
+	}, true
 }
 
 // answer is the ICMP message about a packet. For IPv6 the kernel adds the checksum.

@@ -47,8 +47,10 @@ func Watch(ctx context.Context, running *sync.WaitGroup, addrs []netip.Addr, por
 		if !slices.ContainsFunc(addrs, f.has) {
 			continue
 		}
-		err := f.watch(ctx, running, addrs, port, func(packet []byte, _ int) {
+		err := f.watch(ctx, running, addrs, port, func(packet []byte, link int) {
+			const loopback = 1 // its index in every network namespace
 			if a, whole := f.attempt(packet); whole {
+				a.Local = link == loopback
 				report(a)
 			}
 		})
