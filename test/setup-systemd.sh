@@ -7,7 +7,7 @@ umask 022
 . "$(dirname "$0")/setup-common.sh"
 
 folder=$cache/systemd-lab
-[ $# -gt 0 ] || set -- mariadb mysql postgresql firewalls ansible keepalived patroni prometheus updates
+[ $# -gt 0 ] || set -- mariadb mysql postgresql firewalls ansible ansible-2.19 keepalived patroni prometheus updates
 case " $* " in *" upgrades "*) set -- mariadb postgresql "$@" ;; esac # they lie below its layers
 
 if [ -n "${SOLEVIP_DEBIAN_MIRROR:-}" ]; then
@@ -103,6 +103,21 @@ make_mysql() {
 		rm -r debs var/lib/mysql/auto.cnf # each machine makes a UUID of its own' mysql-server
 }
 
+# make_new_ansible unpacks Debian 13's ansible-core and template engine into /opt. They run on the
+# Python and the other libraries of the layer "ansible", and come before its programs on the PATH.
+make_new_ansible() {
+	record ansible-2.19 "suites=trixie $newer_debian"'
+		(cd "$0" && get download "$@")
+		for package in "$0"/*.deb; do dpkg-deb -x "$package" opt/ansible; done
+		cat >usr/local/bin/ansible-playbook <<-"END"
+			#!/bin/sh
+			PYTHONPATH=/opt/ansible/usr/lib/python3/dist-packages exec /opt/ansible/usr/bin/ansible-playbook "$@"
+		END
+		chmod +x usr/local/bin/ansible-playbook
+		chroot . python3 -m compileall -q /opt/ansible/usr/lib/python3 # as an installation does
+		rm -r debs' ansible-core python3-jinja2 python3-markupsafe
+}
+
 need_root "the lab with systemd"
 [ "$(system)" = debian ] || [ -n "${SOLEVIP_DEBIAN_MIRROR:-}" ] || [ -d "$folder/base" ] ||
 	fail "this system is not Debian; set SOLEVIP_DEBIAN_MIRROR to the URL of a Debian mirror"
@@ -127,6 +142,10 @@ for kind; do
 	storage) make_layer storage udev kmod nfs-kernel-server redis-server ;; # for setup-machines.sh
 	firewalls) (later="firewalld ufw iptables-persistent" && make_layer firewalls iptables python3-firewall) ;; # they exclude each other
 	ansible) make_layer ansible ansible-core ;;
+	ansible-2.19)
+		make_layer ansible ansible-core
+		(below=ansible && make_new_ansible)
+		;;
 	keepalived) make_layer keepalived keepalived ;;
 	patroni) (later=etcd-server && make_layer patroni patroni python3-etcd vip-manager) ;; # only one machine runs etcd
 	prometheus) (later=prometheus && make_layer prometheus) ;; # only one machine runs it

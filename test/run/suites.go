@@ -92,6 +92,8 @@ func parts() []suite {
 			step{packages: []string{"test/systemd"}, only: majorUpgrades, flags: "-parallel=2"}),
 		part("lease-week", "the databases' ordinary weeks under protection lease", []string{"setup-systemd.sh"},
 			step{packages: []string{"test/systemd"}, only: "Week", flags: "-parallel=2 -systemd.lease"}),
+		part("ansible-2.19", "the playbook with the ansible-core of Debian 13", []string{"setup-systemd.sh"},
+			step{packages: []string{"test/systemd"}, only: "^TestAnsible", flags: "-parallel=2 -systemd.ansible=2.19"}),
 		part("release", "the .deb, the .rpm and the tarball", []string{"setup-root.sh", "setup-release.sh"},
 			step{packages: []string{"test/packages"}, flags: "-parallel=2"}),
 		part("recipes", "Patroni, Redis Sentinel, BGP and the cloud script", []string{"setup-recipes.sh", "setup-clouds.sh"},

@@ -2,6 +2,7 @@ package systemd
 
 import (
 	"encoding/json"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -25,6 +26,17 @@ const (
 	// wrongPassword is a secret like the right one: no output may have either.
 	wrongPassword = "n0t-the-bmcs"
 )
+
+var ansibleVersion = flag.String("systemd.ansible", "2.14", "run the playbook with this ansible-core: 2.14 or 2.19")
+
+// ansibleExtras returns what a site needs beside [nspawn.Ansible] for the chosen version.
+func ansibleExtras(t *testing.T) []nspawn.Database {
+	if *ansibleVersion != "2.19" {
+		return nil
+	}
+	need.Available(t, nspawn.Available(nspawn.NewAnsible))
+	return []nspawn.Database{nspawn.NewAnsible}
+}
 
 // TestAnsible types the command of docs/install.md again and again. After the installation the
 // address must stay where it is, whether a run succeeds or fails.

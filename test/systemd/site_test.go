@@ -100,6 +100,10 @@ func (l layout) newSite(t *testing.T, e engine, extras ...nspawn.Database) *site
 	s := &site{layout: l, t: t, ctx: ctx, engine: e}
 	deb, err := builtPackage()
 	s.must(err)
+	hasAnsible := e.kind == nspawn.Ansible || slices.Contains(extras, nspawn.Ansible)
+	if hasAnsible {
+		extras = slices.Concat(extras, ansibleExtras(t))
+	}
 	s.lab, err = l.up(ctx, filepath.Join(nspawn.DefaultRoot, fmt.Sprintf("test-%d-%d", os.Getpid(), sites.Add(1))), e.kind, extras...)
 	s.must(err)
 	t.Cleanup(func() {
@@ -111,6 +115,9 @@ func (l layout) newSite(t *testing.T, e engine, extras ...nspawn.Database) *site
 		}
 	})
 	s.must(os.WriteFile(filepath.Join(s.lab.Shared(), "solevip_test.deb"), deb, 0o644))
+	if hasAnsible {
+		s.run(nspawn.Client, "ansible-playbook --version | grep -F '[core "+*ansibleVersion+".'")
+	}
 	return s
 }
 

@@ -21,6 +21,9 @@
 # After a failure, correct the cause and run it again. Upgrade shared arbiters before the clusters
 # that they serve. The playbook does not downgrade, open firewalls, run "solevip db init", or apply
 # a change that needs a restart: see docs/operation.md.
+#
+# If you edit it: from ansible-core 2.19 on, a template without output gives None instead of '',
+# and a condition must give a boolean.
 
 - name: Find out what each node needs
   hosts: all
@@ -122,7 +125,7 @@
         all_clusters: "{{ ansible_play_hosts | map('extract', hostvars, 'solevip_cluster') | list }}"
         copies_differ: "{{ all_clusters | map(attribute='text') | unique(case_sensitive=true) | list | length > 1 }}"
         ambiguous: "{{ leaving | length > 0 and copies_differ or all_clusters | map(attribute='listed') | map('sort') | unique | list | length > 1 }}"
-        objections: "{{ lines.split() | join(' ') }}"
+        objections: "{{ (lines or '').split() | join(' ') }}"
         lines: |
           {% if copies_differ and (leaving or all_clusters | selectattr('joining') | list or all_clusters | selectattr('dropped') | list) %}
             The copies of solevip.yaml in {{ solevip_files }} differ. Copy the right one to every node's folder.
@@ -268,13 +271,13 @@
     view: "{{ status.stdout | from_json }}"
     entry: "{{ view.nodes | selectattr('name', 'eq', leaving) | first | default({}) }}"
     responds: "{{ entry | length > 0 and entry.beat_age_ms >= 0 and not entry.fenced and not entry.silent | default(false) }}"
-    needed_for: "{{ needed_lines.split() }}"
+    needed_for: "{{ (needed_lines or '').split() }}"
     needed_lines: |
       {% for group in view.groups if leaving in [group.holder, group.suspect, group.next | default(''), group.database.writer | default('')] %}
         {{ group.name }}
       {% endfor %}
     # The groups that could not fail over without the node. That takes another fit member, with a replica.
-    exposed: "{{ exposed_lines.split() }}"
+    exposed: "{{ (exposed_lines or '').split() }}"
     exposed_lines: |
       {% for group in view.groups if leaving in group.members | default([]) %}
         {% set replicas = group.database.nodes | default([]) | rejectattr('async', 'defined') | selectattr('state', 'defined')
@@ -289,7 +292,7 @@
     voter_trouble: &voter_trouble
       [voter-unreachable, node-joining, ledger-disk-new, ledger-disk-put-back, ledger-disk-failed, ledger-disk-stalled, arbiter-unreachable, etcd-member-unreachable]
     # What the other nodes report that could cost the quorum once the node is stopped.
-    risks: "{{ risk_lines.splitlines() | map('trim') | select | unique | list }}"
+    risks: "{{ (risk_lines or '').splitlines() | map('trim') | select | unique | list }}"
     risk_lines: |
       {% for other in groups.solevip_in_order | map('extract', hostvars, ['status', 'stdout']) | select | map('from_json')
            if not other.groups or other.groups | rejectattr('protection', 'eq', 'vrrp') | list %}
@@ -321,7 +324,7 @@
         fail_msg: "{{ objection }} Nothing was changed."
         quiet: true
       vars:
-        objection: "{{ lines.split() | join(' ') }}"
+        objection: "{{ (lines or '').split() | join(' ') }}"
         machine: "{{ hostvars[leaving] if reachable else {} }}"
         file: "{{ machine.former.content | default('') | b64decode | default('{}', true) | from_yaml }}"
         serves: "{{ (machine.status.stdout | default('{}', true) | from_json).cluster | default(file.cluster.name) | default(solevip_cluster.name) }}"
@@ -354,7 +357,7 @@
     - name: Wait until no group depends on it
       ansible.builtin.command: /usr/sbin/solevip status -o json
       register: status
-      until: not needed_for and (not standby_of or exposed and solevip_force | default(false) | bool)
+      until: not needed_for and (not standby_of or exposed | length > 0 and solevip_force | default(false) | bool)
       retries: "{{ solevip_wait | default(120) | int // 2 }}"
       delay: 2
       changed_when: false
@@ -419,7 +422,7 @@
     voter_trouble: *voter_trouble
     upgraded: "{{ view.version | regex_replace('[~+]', '.') == plan.version }}"
     # The groups whose database works on this node. Among three members, a verdict hides the loss of one.
-    replicas: "{{ replica_lines.split() }}"
+    replicas: "{{ (replica_lines or '').split() }}"
     replica_lines: |
       {% for group in view.groups if group.database.nodes | default([]) | length > 2 or solevip_remove is defined and 'database' in group %}
         {% for node in group.database.nodes if node.node == view.node and node.state | default('') in ['streaming', 'running'] %}
@@ -427,7 +430,7 @@
         {% endfor %}
       {% endfor %}
     # The faults of the cluster in the node's latest status.
-    faults: "{{ fault_lines.splitlines() | map('trim') | select | unique | list }}"
+    faults: "{{ (fault_lines or '').splitlines() | map('trim') | select | unique | list }}"
     fault_lines: |
       {% if not view %}
         the daemon is not responding

@@ -35,6 +35,8 @@ const (
 	Firewalls Database = "firewalls"
 	// Ansible is no database either. Every machine has ansible-core, and with it Python.
 	Ansible Database = "ansible"
+	// NewAnsible is an extra beside [Ansible], whose ansible-playbook it replaces with Debian 13's.
+	NewAnsible Database = "ansible-2.19"
 	// Keepalived and Patroni are extras, from which a pair can migrate. Patroni comes with vip-manager.
 	Keepalived Database = "keepalived"
 	Patroni    Database = "patroni"
@@ -75,7 +77,9 @@ type Lab struct {
 
 // Available says why machines with that database can't run here, or nil.
 func Available(database Database) error {
-	extras := []Database{Firewalls, Ansible, Keepalived, Patroni, NewMariaDB, NewPostgreSQL, Prometheus, Updates}
+	extras := []Database{
+		Firewalls, Ansible, NewAnsible, Keepalived, Patroni, NewMariaDB, NewPostgreSQL, Prometheus, Updates,
+	}
 	if !slices.Contains(append(extras, None, MariaDB, MySQL, PostgreSQL), database) {
 		return fmt.Errorf("database %q: there are mariadb, mysql and postgresql", database)
 	}
