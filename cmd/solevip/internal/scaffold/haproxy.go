@@ -10,6 +10,16 @@ import (
 // haproxyFile is beside the nodes' directories, because it belongs on the clients' machines.
 const haproxyFile = "haproxy.cfg"
 
+// allowHAProxyPorts is needed under Red Hat's SELinux policy. No choice of ports would do: HAProxy
+// may listen on only a few, and may not connect to most node ports or to the closed port.
+const allowHAProxyPorts = "setsebool -P haproxy_connect_any on"
+
+// installHAProxyFile runs on a client's machine, with the file as its input. getsebool succeeds only
+// if SELinux is on, and its policy has that boolean.
+const installHAProxyFile = `if getsebool haproxy_connect_any >/dev/null 2>&1
+    then ` + allowHAProxyPorts + `; fi &&
+    cat >>/etc/haproxy/haproxy.cfg && systemctl reload-or-restart haproxy`
+
 // haproxyText has no global section and brings its own defaults, so that it works both alone and
 // at the end of a distribution's file.
 //
@@ -18,6 +28,7 @@ const haproxyFile = "haproxy.cfg"
 const haproxyText = `
 # Sends clients to the primary of %[1]s. Append this to /etc/haproxy/haproxy.cfg, or run it alone.
 # Run HAProxy on each client's machine, so that it doesn't fail together with the primary.
+# Under SELinux, HAProxy can't start with these ports until you run: ` + allowHAProxyPorts + `
 defaults
     log global
     option dontlog-normal

@@ -60,7 +60,7 @@ Load bulk data through HAProxy: this URL also ends a COPY that the server doesn'
 	fmt.Fprintf(&b, `%s
 Run HAProxy on each client's machine, and connect to %s there:
 
-  ssh root@CLIENT 'cat >>/etc/haproxy/haproxy.cfg && systemctl reload-or-restart haproxy' <%s
+  ssh root@CLIENT '`+installHAProxyFile+`' <%s
 
 Open port %d to the clients. A firewall on a member must also admit them to port %d, because it
 sees the translated port. See docs/clients.md.
