@@ -197,7 +197,8 @@ func (f facts) usable() error {
 	case f.inEngineLog():
 		return errors.New("the binary log is kept inside InnoDB, which doesn't support lossless semi-synchronous replication; remove binlog_storage_engine from the server's option file")
 	case major < 10 || major == 10 && minor < 6:
-		return fmt.Errorf("MariaDB %s is too old; 10.6 or later is needed", f.set["version"])
+		return fmt.Errorf("MariaDB %s is too old; 10.6 or later is needed; "+
+			"on RHEL 9, upgrade to a newer stream of dnf module list mariadb", f.set["version"])
 	}
 	return nil
 }

@@ -71,6 +71,7 @@ func (n *node) surveyed() dbstate.State {
 func TestNotForUs(t *testing.T) {
 	for _, row := range []struct{ name, value, says string }{
 		{"version", "10.5.27-MariaDB", "too old"},
+		{"version", "10.5.22-MariaDB", "dnf module list mariadb"},
 		{"wsrep_on", "ON", "Galera"},
 		{"binlog_storage_engine", "innodb", "inside InnoDB"},
 	} {
