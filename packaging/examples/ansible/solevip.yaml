@@ -23,7 +23,7 @@
 # a change that needs a restart: see docs/operation.md.
 #
 # If you edit it: from ansible-core 2.19 on, a template without output gives None instead of '',
-# and a condition must give a boolean.
+# a condition must give a boolean, and delegate_to must be defined even for a task that is skipped.
 
 - name: Find out what each node needs
   hosts: all
@@ -641,7 +641,7 @@
 
     - name: Give a new node its vote
       ansible.builtin.command: /usr/sbin/solevip cluster add {{ inventory_hostname }}
-      delegate_to: "{{ solevip_cluster.running | difference(solevip_cluster.joining) | first }}"
+      delegate_to: "{{ solevip_cluster.running | difference(solevip_cluster.joining) | first | default(inventory_hostname) }}"
       when: plan.joins and solevip_cluster.votes
 
     # A new ledger has no quorum until all its nodes have started.
