@@ -54,9 +54,13 @@ func pathOf(chain, authorities []*x509.Certificate) (path []*x509.Certificate, t
 // whyRefused names the cause for which this node's own chain failed its verification.
 func (t *TLS) whyRefused(chain []*x509.Certificate, err error) error {
 	path, trusted := pathOf(chain, t.authorities)
-	if bad, ok := errors.AsType[x509.CertificateInvalidError](err); ok && bad.Reason == x509.IncompatibleUsage {
+	switch bad, invalid := errors.AsType[x509.CertificateInvalidError](err); {
+	case invalid && bad.Reason == x509.IncompatibleUsage:
 		return problem.Mistake("the extended key usage of the certificate or an intermediate is too narrow",
 			"request a certificate for both server and client authentication (serverAuth, clientAuth)")
+	case invalid && bad.Reason == x509.CANotAuthorizedForThisName:
+		return problem.Remedied(err, problem.CertificateUnusable, "give the node a full name that the CA permits, "+
+			"such as db1.example.com, and request a certificate with only permitted names")
 	}
 	if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown && !trusted && !namesOwnIssuer(chain[0]) {
 		return problem.Remedied(err, problem.CertificateUnusable, fmt.Sprintf(

@@ -18,6 +18,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // delivered is a certificate of a company's CA, with its key.
@@ -177,6 +179,21 @@ func TestACompanysCertificateIsRefusedWithItsCause(t *testing.T) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}
+}
+
+func TestACAWithNameConstraintsNeedsFullNodeNames(t *testing.T) {
+	root, _ := company()
+	issuing := root.sign("Issuing", nil, asCA, func(c *x509.Certificate) {
+		c.PermittedDNSDomains = []string{"example.com"}
+	})
+	load := func(node string) (*TLS, error) {
+		d := issuing.sign(node, nil)
+		return loadSaved(t, root.pem(), d.pem()+issuing.pem(), d.pkcs8())
+	}
+	if _, err := load("db1"); err == nil || !strings.Contains(problem.Of(err, "").Remedy, "full name") {
+		t.Errorf("got %v", err)
+	}
+	expectLinks(t, must(load("db1.example.com")), must(load("db2.example.com")))
 }
 
 func TestAnIntermediateThatExpiresFirstIsNamed(t *testing.T) {
