@@ -31,6 +31,7 @@ func TestHAProxyIsAllowedItsPortsBeforeItRestarts(t *testing.T) {
 			t.Errorf("%s: the calls are %q, the file is %q, and the error is %v", name, calls, file, err)
 		}
 	}
+	t.Chdir("../..") // package manual expects a directory two levels below the module's
 	if got := manual.Blocks(t, "docs/clients.md", "HAProxy", "sh", 1)[0]; !strings.Contains(got, installHAProxyFile) {
 		t.Errorf("the manual has another command:\n%s", got)
 	}
