@@ -84,6 +84,7 @@ type roster struct {
 	misses  map[string]int    // in a row, by URL
 	others  map[string]*link  // to members that are not among the endpoints, by URL
 	direct  bool              // some member has answered at a URL that it advertises
+	denied  bool              // etcd keeps the list from this user, as 3.5.28 and 3.6.9 do
 }
 
 // memberAt is the member behind a URL, or nil.
@@ -165,8 +166,11 @@ func (r *roster) list(ctx context.Context, l *link, limit time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	if c, err := l.open(ctx); err == nil {
-		if got, err := c.MemberList(ctx, clientv3.WithSerializable()); err == nil {
-			r.members = got.Members
+		got, err := c.MemberList(ctx, clientv3.WithSerializable())
+		if err == nil {
+			r.members, r.denied = got.Members, false
+		} else if codeOf(err) == codes.PermissionDenied {
+			r.denied = true
 		}
 	}
 }
@@ -209,9 +213,18 @@ func (r *roster) keepOnly(links []*link) {
 	}
 }
 
-// warnings has one for each URL that has failed for long enough.
+var listDeniedWarning = problem.Problem{
+	Code:   problem.EtcdStatusDenied,
+	What:   "etcd denies the member list to this user, so members that are no endpoints may go unmonitored",
+	Remedy: "upgrade etcd to the latest patch release, and until then list every member in ledger.etcd.endpoints",
+}
+
+// warnings has one for each URL that has failed for long enough, and one for a denied list.
 func (r *roster) warnings(listed, others []report) (out []problem.Problem) {
 	all := slices.Concat(listed, others)
+	if r.denied {
+		out = append(out, listDeniedWarning)
+	}
 	absent := slices.DeleteFunc(slices.Clone(all), func(got report) bool { return r.misses[got.url] < missesToWarn })
 	for _, got := range absent {
 		m := r.memberAt(got.url)

@@ -155,11 +155,12 @@ func TestWhatIsSaidOfMembers(t *testing.T) {
 }
 
 // denier passes every call on to a member but the one for its status, as etcd 3.6.5 treats a user
-// that is not root.
+// that is not root. With keepsList it also denies the member list, as 3.6.9 does.
 type denier struct {
 	member         *grpc.ClientConn
 	url            string
 	logins, denied atomic.Int64
+	keepsList      atomic.Bool
 }
 
 func newDenier(t *testing.T, target string) *denier {
@@ -188,6 +189,10 @@ func (d *denier) pass(_ any, in grpc.ServerStream) error {
 	case "/etcdserverpb.Maintenance/Status":
 		d.denied.Add(1)
 		return rpctypes.ErrGRPCPermissionDenied
+	case "/etcdserverpb.Cluster/MemberList":
+		if d.keepsList.Load() {
+			return rpctypes.ErrGRPCPermissionDenied
+		}
 	case "/etcdserverpb.Auth/Authenticate":
 		d.logins.Add(1)
 	}
@@ -218,6 +223,21 @@ func relay(receive, send func(any) error) error {
 			return err
 		}
 	}
+}
+
+func TestAnEtcdThatDeniesItsMemberList(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
+	e := startEtcdAt(t, "http", nil, debianEtcd(t))
+	d := newDenier(t, arbitertest.Local(e.members[0].client))
+	d.keepsList.Store(true)
+	o := testOptions(t, e, slowTTL, "orders", "a")
+	o.Endpoints, o.surveyEvery = []string{d.url}, quickSurveys
+	l := opened(t, o)
+	must(t, l, arbiter.Register{Boot: arbitertest.Boot("a")})
+	e.warns(l, listDeniedWarning.What)
+	d.keepsList.Store(false)
+	e.until("the warning to end", func(context.Context) bool { return !hasWarning(l, listDeniedWarning.What) })
 }
 
 func TestAnEtcdThatDeniesItsStatus(t *testing.T) {
