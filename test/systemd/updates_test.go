@@ -32,7 +32,9 @@ func TestAutomaticUpdates(t *testing.T) {
 				{"nothing is pending", (*site).updateNothing},
 				{"only a reboot is needed", (*site).rebootWithoutUpdates},
 				{"a new major version", (*site).refuseMajorVersion},
+				{"a new series of MariaDB or MySQL", (*site).refuseNewSeries},
 				{"dnf", (*site).updateWithDnf},
+				{"a new series with dnf", (*site).refuseNewSeriesWithDnf},
 			} {
 				if !t.Run(step.name, func(t *testing.T) { s.play(t, step.do) }) {
 					return
@@ -173,6 +175,7 @@ func (s *site) rebootWithoutUpdates() {
 	before := s.awaitPair()
 	for _, cause := range []string{
 		"cd /usr/lib/*-linux-gnu; cp -p libc.so.6 new; mv new libc.so.6", "touch /boot/vmlinuz-99", "touch /run/reboot-required",
+		"cd /usr/sbin; cp -p sshd new; mv new sshd",
 	} {
 		boots := s.bootIDs()
 		s.run(before.standby, cause+"; systemctl start --no-block solevip-update")
@@ -186,14 +189,17 @@ func (s *site) rebootWithoutUpdates() {
 	s.expectPair(before)
 }
 
+// emptyDeb returns the commands that build a package without files in /mnt.
+func emptyDeb(name, version, more string) string {
+	return fmt.Sprintf(`mkdir -p fake/DEBIAN fake/etc
+		printf '%%s\n' 'Package: %s' 'Version: %s' 'Architecture: all' 'Maintainer: a' 'Description: a' '%s' \
+			>fake/DEBIAN/control; dpkg-deb --build fake /mnt/%[1]s%[2]s.deb;`, name, version, more)
+}
+
 // refuseMajorVersion publishes what PostgreSQL's own repository does once a year.
 func (s *site) refuseMajorVersion() {
-	build := func(name, version, more string) string {
-		return fmt.Sprintf(`mkdir -p fake/DEBIAN fake/etc; printf '%%s\n' 'Package: %s' 'Version: %s' 'Architecture: all' 'Maintainer: a' \
-			'Description: a' '%s' >fake/DEBIAN/control; dpkg-deb --build fake /mnt/%[1]s%[2]s.deb;`, name, version, more)
-	}
-	s.run(nspawn.Client, build("postgresql", "1", "")+build("postgresql", "99", "Depends: postgresql-99")+build("postgresql-99", "1", "")+
-		"cp /mnt/postgresql99.deb repository")
+	s.run(nspawn.Client, emptyDeb("postgresql", "1", "")+emptyDeb("postgresql", "99", "Depends: postgresql-99")+
+		emptyDeb("postgresql-99", "1", "")+"cp /mnt/postgresql99.deb repository")
 	s.publish("/mnt/postgresql-991.deb", "+1")
 	out, err := s.try("arb", "dpkg -i /mnt/postgresql1.deb; solevip-update")
 	if err == nil || !strings.Contains(out, "apt-mark hold postgresql") {
@@ -202,13 +208,60 @@ func (s *site) refuseMajorVersion() {
 	s.run("arb", "apt-mark hold postgresql; solevip-update | grep 'no updates are pending'")
 }
 
+// serverVersions are a vendor's package, with a minor update and the next series.
+type serverVersions struct{ name, installed, minor, major string }
+
+// refuseNewSeries publishes what the vendors' rolling repositories do.
+func (s *site) refuseNewSeries() {
+	for _, v := range []serverVersions{
+		{"mariadb-server-core", "1:11.1.2", "1:11.1.3", "1:11.10.1"},
+		{"mysql-community-server", "8.4.5-1debian12", "8.4.6-1debian12", "9.4.0-1debian12"},
+	} {
+		offer := func(version string) {
+			s.run(nspawn.Client, "rm -f repository/*.deb;"+emptyDeb(v.name, version, ""))
+			s.publish("/mnt/"+v.name+version+".deb", "+1")
+		}
+		s.run(nspawn.Client, emptyDeb(v.name, v.installed, ""))
+		s.run("arb", "dpkg -i /mnt/"+v.name+v.installed+".deb")
+		s.expectOnlyMinorUpdate(v, offer, "dpkg-query --show "+v.name, "apt-mark hold "+v.name)
+	}
+}
+
+func (s *site) refuseNewSeriesWithDnf() {
+	for _, v := range []serverVersions{
+		{"MariaDB-server", "11.4.5", "11.4.6", "11.8.2"},
+		{"percona-server-server", "8.0.41", "8.0.42", "8.4.4"},
+	} {
+		offer := func(version string) { s.publishRPM(v.name, version) }
+		offer(v.installed)
+		s.run("arb", "dnf -y --refresh install "+v.name)
+		s.expectOnlyMinorUpdate(v, offer, "rpm --query "+v.name,
+			`printf '%s\n' [main] excludepkgs=MariaDB-server,`+v.name+" >/etc/dnf/dnf.conf")
+	}
+}
+
+// expectOnlyMinorUpdate runs the script on the arbiter. The command hold must end the refusal.
+func (s *site) expectOnlyMinorUpdate(v serverVersions, offer func(version string), query, hold string) {
+	offer(v.minor)
+	s.run("arb", "solevip-update")
+	s.awaitNoDrain()
+	offer(v.major)
+	if out, err := s.try("arb", "solevip-update"); err == nil || !strings.Contains(out, "new major version") {
+		s.t.Errorf("with %s %s the script says:\n%s", v.name, v.major, out)
+	}
+	s.run("arb", hold+"; solevip-update | grep 'no updates are pending'; "+query+" | grep -F "+v.minor)
+}
+
+// publishRPM adds a package without files to dnf's repository.
+func (s *site) publishRPM(name, version string) {
+	s.run(nspawn.Client, fmt.Sprintf(`printf '%%s\n' 'Name: %s' 'Version: %s' 'Release: 1' 'Summary: a tool' \
+			'License: MIT' 'BuildArch: noarch' %%description %%files >tool.spec
+		rpmbuild -bb --define '_rpmdir /root/repository/rpm' tool.spec; createrepo_c repository/rpm`, name, version))
+}
+
 // updateWithDnf makes the arbiter a machine that has dnf in place of apt.
 func (s *site) updateWithDnf() {
-	publish := func(version int) {
-		s.run(nspawn.Client, fmt.Sprintf(`printf '%%s\n' 'Name: tool' 'Version: %d' 'Release: 1' 'Summary: a tool' 'License: MIT' \
-				'BuildArch: noarch' %%description %%files >tool.spec
-			rpmbuild -bb --define '_rpmdir /root/repository/rpm' tool.spec; createrepo_c repository/rpm`, version))
-	}
+	publish := func(version int) { s.publishRPM("tool", fmt.Sprint(version)) }
 	publish(1)
 	s.run("arb", `mv /usr/bin/apt-get /usr/bin/apt-get.away; mkdir -p /etc/dnf/vars /etc/yum.repos.d; echo 9 >/etc/dnf/vars/releasever
 		printf '%s\n' [lab] name=lab baseurl=http://client/rpm gpgcheck=0 metadata_expire=1 >/etc/yum.repos.d/lab.repo
