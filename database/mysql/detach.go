@@ -37,7 +37,7 @@ func (i *installer) Detach(ctx context.Context, primary bool) (steps []database.
 		steps = append(steps, start...)
 		return err
 	})
-	if path := schedulerFile(i.o); primary && exists(path) { // a replica still needs it
+	if path := findSchedulerFile(i.o, "/etc").path; primary && exists(path) { // a replica still needs it
 		steps = append(steps, database.Step{Text: "remove " + path, Do: func(context.Context) error {
 			return confine.RemoveConfig(path)
 		}})

@@ -111,7 +111,7 @@ func (p *probe) problems(f facts) []dbstate.Problem {
 	out := slices.Concat(f.logProblems(), f.problems(), p.replicaProblems(f), p.host.Storage(f.set),
 		mysqlbase.InBackground(p.o.Log, &p.lane, &p.tables, "tables", p.host.SurveyEvery(p.tables.Last()), p.checkTables),
 		missingPrograms(), p.relaySync.Problems(f.set[relaysync.Variable], p.files.storesRelaySync))
-	if missingSchedulerFile(p.o, f) != "" {
+	if schedulerMayStartEarly(p.o, f) {
 		out = append(out, mysqlbase.InBackground(p.o.Log, &p.lane, &p.earlyEvents, "events", p.host.SurveyEvery(p.earlyEvents.Last()), p.checkEarlyEvents)...)
 	}
 	if p.o.Control == "" {

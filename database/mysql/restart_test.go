@@ -82,7 +82,7 @@ func TestTheSchedulerStaysBehindSuperReadOnly(t *testing.T) {
 	if err != nil || len(steps) != 1 || !strings.HasSuffix(steps[0].Text, "super_read_only = ON; "+persistScheduler) {
 		t.Errorf("the plan is %v, %v", steps, err)
 	}
-	if n.detach(true); exists(schedulerFile(n.o)) {
+	if n.detach(true); exists(findSchedulerFile(n.o, "/etc").path) {
 		t.Error("a detached primary keeps the option file")
 	}
 }

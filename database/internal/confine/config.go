@@ -71,6 +71,18 @@ func WriteConfig(path string, text []byte, prepare func(*os.File) error) error {
 	return atEntry(path, func(entry string) error { return durable.WriteFileWith(entry, text, prepare) })
 }
 
+// AppendConfig adds text to an existing file durably. The file keeps its mode, owner, label and links.
+func AppendConfig(path string, text []byte) error {
+	return follow(path, func(end string) error {
+		file, err := openRegular(end, os.O_WRONLY|os.O_APPEND)
+		if err != nil {
+			return err
+		}
+		_, err = file.Write(text)
+		return errors.Join(err, file.Sync(), file.Close())
+	})
+}
+
 // RemoveConfig removes a file, or a link itself. One that isn't there is no error.
 func RemoveConfig(path string) error { return unlessMissing(atEntry(path, os.Remove)) }
 
