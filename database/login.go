@@ -13,6 +13,7 @@ type LoginError struct {
 	Message  string // the server's own, which must not change from one attempt to the next
 	Err      error
 	NotFound bool // no login was tried, because the server is missing or is not the expected one
+	NewData  bool // see [dbstate.State.NewData]
 	// Logins is set if the cause is a fault of the server, and not solevip's account.
 	Logins dbstate.Logins
 }
@@ -28,10 +29,18 @@ func (e *LoginError) Problem() dbstate.Problem {
 	if e.NotFound {
 		return dbstate.Problem{Code: problem.ServerNotFound, Text: e.Message, Remedy: proof.FixPlace, Command: problem.Solevip("reload"), Warns: true}
 	}
+	if e.NewData {
+		text := e.Error() + proof.HasNewData
+		return dbstate.Problem{
+			Code: problem.LoginsRefused, Text: text, Remedy: proof.FixNewData, Verb: "rebuild", Warns: true,
+		}
+	}
 	return dbstate.Problem{Code: problem.LoginsRefused, Text: e.Error(), Remedy: proof.FixLogin, Command: problem.Solevip("reload"), Warns: true}
 }
 
 // State is all that is known of the server when no earlier connection is left.
 func (e *LoginError) State() dbstate.State {
-	return dbstate.State{Lag: -1, LockedOut: true, Logins: e.Logins, Problems: []dbstate.Problem{e.Problem()}}
+	return dbstate.State{
+		Lag: -1, LockedOut: true, NewData: e.NewData, Logins: e.Logins, Problems: []dbstate.Problem{e.Problem()},
+	}
 }

@@ -64,6 +64,8 @@ type State struct {
 	Process Process
 	// LockedOut says that it isn't up only because it rejects solevip's login. It may serve clients.
 	LockedOut bool
+	// NewData says that such a server was set up, but its data directory has been created anew since.
+	NewData bool
 	// Logins is how the newest test login ended.
 	Logins Logins
 	// Hangs says that the process runs and provably accepts no client, although old sessions may go on.

@@ -41,6 +41,7 @@ type Facts struct {
 	Runs       bool         `json:"runs,omitempty"`       // its process, although it doesn't answer
 	LockedOut  bool         `json:"locked_out,omitempty"` // a rejected login prevents its look or its heartbeat
 	NotFound   string       `json:"not_found,omitempty"`  // why the server can't be used, or may not be the group's
+	NewData    bool         `json:"new_data,omitempty"`   // that login fails on a newly created data directory
 	Stopped    bool         `json:"stopped,omitempty"`    // by an operator
 	Start      string       `json:"start,omitempty"`      // the command that ends that stop
 	Errant     bool         `json:"extra,omitempty"`      // it has transactions that the primary lacks

@@ -27,7 +27,11 @@ func (s Side) isRebuilding() bool { return s.Fresh && s.Replication != nil && s.
 
 func (c Case) serverDown(s Side) problem.Problem {
 	if s.LockedOut {
-		return s.lockedOut()
+		p := s.lockedOut()
+		if s.NewData {
+			p.What, p.Remedy, p.Command = p.What+HasNewData, FixNewData, problem.Solevip("db", "rebuild", c.Name)
+		}
+		return p
 	}
 	p := c.problemOnNode(problem.ServerDown, s.Node, c.withLastError(s, "%s's database server is down"))
 	if s.isRebuilding() {
@@ -166,6 +170,14 @@ func LockedOut(node string) problem.Problem {
 		Remedy: FixLogin, Command: problem.Solevip("reload"), RunOn: node,
 	}
 }
+
+// HasNewData is added to a rejected login on a new data directory. FixNewData is the remedy, and
+// leads up to db rebuild.
+const (
+	HasNewData = "; the data directory is a new one, without solevip's schema"
+	FixNewData = "if the previous data is only unmounted, stop the server and mount that disk; " +
+		"otherwise copy the primary's data"
+)
 
 // FixPlace is the remedy for a server that is not found.
 const FixPlace = "correct the server or the keys under database, then"

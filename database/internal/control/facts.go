@@ -59,7 +59,7 @@ func (m *Machine) collectFacts(now time.Duration) proof.Facts {
 	f.Logins, f.Leaving, f.Jobs = m.loginFacts(), m.In(Withdrawal), new(m.jobs)
 	if !s.Up {
 		f.NotFound = arbiter.Brief(dbstate.FirstProblem(s.State, func(p dbstate.Problem) bool { return p.Code == problem.ServerNotFound }))
-		f.Runs = s.Process == dbstate.ProcessRuns
+		f.Runs, f.NewData = s.Process == dbstate.ProcessRuns, s.NewData
 		return f
 	}
 	if i := slices.IndexFunc(s.Problems, func(p dbstate.Problem) bool { return p.Breaks }); i >= 0 {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"os"
 	"strings"
 	"syscall"
 	"time"
@@ -134,7 +135,9 @@ func (h *Host) down(why error, gone, exiting bool) dbstate.State {
 	} else if exiting {
 		state.Hangs, state.Exiting = true, true
 	} else if rejected, age := h.login.rejection(); rejected != nil && age < rejectionLasts && h.kept.isEmpty() {
-		return rejected.State()
+		explained := *rejected
+		explained.NewData = !rejected.NotFound && h.hasNewData()
+		return explained.State()
 	} else if Refused(why) { // it is alive, and only keeps solevip out
 		state.Process = dbstate.ProcessUnknown
 	}
@@ -143,6 +146,17 @@ func (h *Host) down(why error, gone, exiting bool) dbstate.State {
 		state.Problems = append(state.Problems, connectionsFull)
 	}
 	return state
+}
+
+// hasNewData reports whether a server that db init has set up lacks solevip's schema. Red Hat's and
+// Oracle's units create a database in an empty data directory, and Oracle's has a random password.
+func (h *Host) hasNewData() bool {
+	if h.o.Control != "" || h.o.Data == "" {
+		return false
+	}
+	_, dropIn := os.Stat(h.Unit().DropIn())
+	_, schema := os.Lstat(h.o.Data + "/solevip")
+	return dropIn == nil && errors.Is(schema, os.ErrNotExist)
 }
 
 // Kill ends the server at once.
