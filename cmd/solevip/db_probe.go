@@ -27,8 +27,8 @@ table. It runs on any machine, against any MariaDB, MySQL or PostgreSQL, without
   solevip db probe postgresql://app@db1:5000,db2:5000,db3:5000/shop --duration 5m -o json
 
 The password comes from --password-file, PGPASSWORD, ~/.pgpass, MYSQL_PWD or a prompt, and never from
-the URL. PostgreSQL's URL takes libpq's common parameters; mysql:// and mariadb:// take ssl-mode
-and ssl-ca.
+the URL. PostgreSQL's URL takes libpq's common parameters; mysql:// and mariadb:// take ssl-mode,
+ssl-ca, and enable-cleartext-plugin=1 for an account of PAM or LDAP.
 
 A second connection, the waiting client, has no timeouts but those in the URL. It shows how long an
 application hangs that is waiting for a reply when the primary's machine dies.

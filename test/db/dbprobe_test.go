@@ -118,6 +118,7 @@ func (b *bed) probeAccounts(o options, primary string) (url, variable string) {
 		b.mustDo(node, "SELECT pg_reload_conf()")
 	}
 	_, params, _ := strings.Cut(b.runInit(o.kind(), "--node-port", appNodePort).libpqURL, "?")
+	params += "&gssencmode=disable&load_balance_hosts=random&fallback_application_name=shop" // only libpq knows these
 	return "postgresql://%s@%s/postgres?" + params, "PGPASSWORD"
 }
 

@@ -24,12 +24,14 @@ func mySQLTarget(l location) (*Target, error) {
 		mode = "VERIFY_CA"
 	}
 	mode = cmp.Or(mode, "PREFERRED")
-	security, err := mySQLTLS(mode, ca)
-	switch {
+	security, err1 := mySQLTLS(mode, ca)
+	cleartext, err2 := allowsCleartext(l)
+	switch err := cmp.Or(err1, err2); {
 	case err != nil:
 		return nil, err
 	case len(l.params) > 0:
-		return nil, errors.New("a MariaDB or MySQL URL takes only the parameters ssl-mode and ssl-ca")
+		return nil, errors.New("a MariaDB or MySQL URL takes only the parameters ssl-mode, ssl-ca and " +
+			cleartextParameter)
 	case l.user == "" || l.database == "":
 		return nil, errors.New("the URL needs a user and a database, as in mysql://app@10.0.0.100/shop")
 	}
@@ -45,6 +47,7 @@ func mySQLTarget(l location) (*Target, error) {
 		config.Net, config.Addr = "tcp", cmp.Or(m[1], "127.0.0.1")+":"+cmp.Or(m[2], "3306")
 		config.User, config.DBName = l.user, l.database
 		config.TLS, config.AllowFallbackToPlaintext = security, mode == "PREFERRED"
+		config.AllowCleartextPasswords = cleartext
 		config.Params = map[string]string{"autocommit": "1"} // the server's default may be 0
 		config.Logger = &mysql.NopLogger{}
 		config.DialFunc = (&net.Dialer{KeepAlive: -1}).DialContext // not Go's short keepalives
@@ -104,7 +107,7 @@ func openMySQL(ctx context.Context, config *mysql.Config) (session, error) {
 		return nil, err
 	}
 	db := sql.OpenDB(connector)
-	conn, err := db.Conn(ctx)
+	conn, err := db.Conn(withDialog(ctx, config.AllowCleartextPasswords))
 	if err != nil {
 		db.Close()
 		return nil, mySQLError(err)
@@ -146,6 +149,8 @@ func mySQLError(err error) error {
 	switch e, answered := errors.AsType[*mysql.MySQLError](err); {
 	case errors.Is(err, mysql.ErrInvalidConn):
 		return errors.New("the connection was lost")
+	case errors.Is(err, mysql.ErrCleartextPassword):
+		return errNeedsCleartext
 	case !answered || slices.Contains(mySQLInterrupted, e.Number):
 		return err
 	case e.Number == 1045:

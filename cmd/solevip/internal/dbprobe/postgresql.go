@@ -1,12 +1,11 @@
 package dbprobe
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
-	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -15,9 +14,9 @@ import (
 )
 
 func postgreSQLTarget(l location) (*Target, error) {
-	dialer, err := libpqDialer(l)
-	if err != nil {
-		return nil, err
+	addresses := strings.Split(l.params.Get("hostaddr"), ",")
+	if slices.Equal(l.hosts, []string{""}) {
+		l.hosts = make([]string, len(addresses))
 	}
 	for key, value := range map[string]string{"user": l.user, "dbname": l.database} {
 		if value != "" && !l.params.Has(key) {
@@ -31,13 +30,17 @@ func postgreSQLTarget(l location) (*Target, error) {
 		identity:     "SELECT extract(epoch FROM pg_postmaster_start_time())",
 		publications: "SELECT pubname FROM pg_publication_tables WHERE tablename = '%s'",
 	}}
-	for _, host := range l.hosts { // each has its own line in .pgpass
+	if l.params.Has("hostaddr") && len(addresses) != len(l.hosts) {
+		return nil, errAddressCount
+	}
+	for i, host := range l.hosts { // each has its own line in .pgpass
+		if l.params.Has("hostaddr") {
+			l.params.Set("hostaddr", addresses[i])
+		}
 		config, err := parsePostgreSQL(host, l.params)
 		if err != nil {
 			return nil, err
 		}
-		config.DialFunc = dialer.DialContext
-		config.RuntimeParams["application_name"] = cmp.Or(config.RuntimeParams["application_name"], "solevip db probe")
 		t.servers = append(t.servers, server{
 			address:  net.JoinHostPort(config.Host, strconv.Itoa(int(config.Port))),
 			password: config.Password,
@@ -50,38 +53,6 @@ func postgreSQLTarget(l location) (*Target, error) {
 		})
 	}
 	return t, nil
-}
-
-func parsePostgreSQL(host string, params url.Values) (*pgconn.Config, error) {
-	config, err := pgconn.ParseConfig("postgresql://" + host + "/?" + strings.ReplaceAll(params.Encode(), "+", "%20"))
-	if e, is := errors.AsType[*pgconn.ParseConfigError](err); is {
-		e.ConnString = host // in place of a URL that the user didn't write
-	}
-	return config, err
-}
-
-// libpqDialer applies libpq's TCP parameters, and removes them: pgconn would send them to the
-// server. Without them the kernel's defaults apply, and not Go's much shorter ones.
-func libpqDialer(l location) (*net.Dialer, error) {
-	var errs []error
-	number := func(key, unset string) int {
-		n, err := strconv.ParseUint(cmp.Or(l.take(key), unset), 10, 31)
-		if err != nil {
-			errs = append(errs, fmt.Errorf("%s in the URL must be a whole number", key))
-		}
-		return int(n)
-	}
-	const kernelDefault = -1
-	return &net.Dialer{
-		KeepAlive: kernelDefault,
-		KeepAliveConfig: net.KeepAliveConfig{
-			Enable:   number("keepalives", "1") != 0,
-			Idle:     cmp.Or(time.Duration(number("keepalives_idle", "0"))*time.Second, kernelDefault),
-			Interval: cmp.Or(time.Duration(number("keepalives_interval", "0"))*time.Second, kernelDefault),
-			Count:    cmp.Or(number("keepalives_count", "0"), kernelDefault),
-		},
-		Control: userTimeout(number("tcp_user_timeout", "0")),
-	}, errors.Join(errs...)
 }
 
 type postgreSQLSession struct{ *pgconn.PgConn }
