@@ -38,6 +38,8 @@ type seeder struct {
 	db     *connections
 	data   *dataDir
 	probe  *probe
+
+	fileLimit func() uint64 // see readFileLimit
 }
 
 // header precedes a base backup.
@@ -83,14 +85,22 @@ func (se *seeder) Send(ctx context.Context, to io.Writer) error {
 	defer end()
 	args = append(args, "--backup", "--stream=mbstream", "--datadir="+row["datadir"], "--databases-exclude=lost+found")
 	args = append(args, "--log-copy-interval=20") // in ms; commits are blocked until its next round
+	files, err := listTableFiles(se.o.Data, se.fileLimit())
+	if err != nil {
+		return fmt.Errorf("list the tables' files: %w", err)
+	}
+	command := proc.Command{Path: program, Args: append(args, files.options()...), User: owner, Stdout: out}
 	err = meanwhile(time.Second, func() error { se.unblockBackup(ctx); return nil }, func() error {
-		return runBackup(ctx, proc.Command{Path: program, Args: args, User: owner, Stdout: out}, se.o.Password)
+		return runBackup(ctx, command, files.noteOutput, se.o.Password)
 	})
 	switch {
 	case out.Err != nil:
 		return fmt.Errorf("send the base backup: %w", out.Err)
 	case err != nil:
 		return fmt.Errorf("take the base backup: mariadb-backup: %w", err)
+	}
+	if err := files.checkBackup(); err != nil {
+		return fmt.Errorf("take the base backup: %w", err)
 	}
 	return out.Close()
 }
@@ -205,7 +215,8 @@ func (se *seeder) prepare(ctx context.Context, swap local.Exchange) error {
 	gauge.Work(ctx, "preparing the base backup with mariadb-backup")
 	args := []string{"--defaults-file=" + filepath.Join(swap.Fresh(), backupOptions), "--prepare", "--target-dir=" + swap.Fresh()}
 	if err = useOwnKeys(swap, se.host.Rebuilder.Settings(ctx)); err == nil {
-		err = runBackup(ctx, proc.Command{Path: program, Args: args, User: owner})
+		args = append(args, raiseFileLimit(se.fileLimit())) // it opens each table that the backup's log changes
+		err = runBackup(ctx, proc.Command{Path: program, Args: args, User: owner}, nil)
 	}
 	if err != nil {
 		return fmt.Errorf("prepare the base backup: %w", mysqlbase.Unopened{Err: err})
@@ -249,9 +260,9 @@ func dropLinks(dir *os.Root) error {
 	})
 }
 
-// runBackup runs mariadb-backup, and fails with its first error.
-func runBackup(ctx context.Context, c proc.Command, secrets ...string) error {
-	c.Env, c.Tee = proc.Env(), &tool.Lines{Fault: backupsError}
+// runBackup runs mariadb-backup, and fails with its first error. Each gets its lines, and may be nil.
+func runBackup(ctx context.Context, c proc.Command, each func(line string), secrets ...string) error {
+	c.Env, c.Tee = proc.Env(), &tool.Lines{Fault: backupsError, Each: each}
 	return tool.Run(ctx, c, backupsOwn, secrets...)
 }
 

@@ -61,7 +61,7 @@ func New(o Options) (*Server, error) {
 	s.role = &role{o: &o, host: host, db: db, data: data, probe: s.probe, replicas: replicas, sqlThread: thread, tasks: tasks}
 	s.role.replayer = &replayer{o: &o, host: host, db: db, probe: s.probe, process: s.process, sqlThread: thread}
 	s.replication = &replication{o: &o, host: host, db: db, data: data, optionFile: file, replicas: replicas, role: s.role, sqlThread: thread, tasks: tasks}
-	s.seeder = &seeder{o: &o, host: host, db: db, data: data, probe: s.probe}
+	s.seeder = &seeder{o: &o, host: host, db: db, data: data, probe: s.probe, fileLimit: readFileLimit}
 	s.installer = &installer{o: &o, host: host, db: db, optionFile: file, replication: s.replication}
 	s.Shared = mysqlbase.Shared{Host: host, Rebuilder: host.Rebuilder, Rehearsal: newRehearsal(host)}
 	own := lifecycle{s.probe, s.process, s.role, s.Shared}

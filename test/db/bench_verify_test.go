@@ -17,7 +17,7 @@ import (
 	"github.com/solevip/solevip/test/kit/need"
 )
 
-var benchTables = flag.Int("db.tables", 20_000, "how many small tables the benchmark compares")
+var benchTables = flag.Int("db.tables", 20_000, "how many small tables the benchmarks compare and copy")
 
 const (
 	// pt-table-checksum is stopped after so many times db verify's time, but no earlier than this. The ratio
@@ -55,9 +55,11 @@ func BenchmarkVerify(b *testing.B) {
 	})
 	b.Run("tables", func(t *testing.B) {
 		for t.Loop() {
-			v := newVerifyBed(t, options{}, func(*bed) {}) // in memory, which spares pt-table-checksum its syncs
-			v.size = largeSize                             // for the patience
-			v.createSmallTables("many", *benchTables)
+			// The tables lie in memory, which spares pt-table-checksum its syncs.
+			v := newVerifyBed(t, options{}, func(b *bed) {
+				b.size = largeSize // for the patience
+				b.fillWithTables(members[0], *benchTables)
+			})
 			v.race(&times, fmt.Sprintf("%d tables of 10 rows", *benchTables), "many", 1, true)
 		}
 	})
@@ -79,23 +81,6 @@ func (b *bed) fillQuickly(statements ...[]string) {
 	options := []string{"--skip-log-bin", "--skip-log-slave-updates", "--innodb-doublewrite=0",
 		"--innodb-flush-log-at-trx-commit=0"}
 	b.runAlone(members[0], options, slices.Concat(statements...))
-}
-
-// createSmallTables replicates them, because mariadb-backup would need a file descriptor for each.
-func (v verifyBed) createSmallTables(schema string, count int) {
-	defer v.timed("created the tables")()
-	const batch = 500
-	v.mustDo(v.primary, "CREATE SCHEMA "+schema)
-	for first := 0; first < count; first += batch {
-		statements := []string{"USE " + schema}
-		for i := first; i < min(first+batch, count); i++ {
-			statements = append(statements, fmt.Sprintf(
-				"CREATE TABLE t%d (id int PRIMARY KEY, name varchar(40), amount decimal(9, 2), at datetime) "+
-					"SELECT seq AS id, md5(seq) AS name, seq / 4 AS amount, now() AS at FROM seq_1_to_10", i))
-		}
-		v.mustDo(v.primary, statements...)
-	}
-	v.awaitApplied(v.primary)
 }
 
 // withoutBackgroundPass keeps the daemon's own comparisons out of the measurements.

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // Own is where this machine finds a directory that one of the simulated machines has for itself.
@@ -113,6 +115,15 @@ func (l *Lab) SignalDaemon(node string, sig syscall.Signal) error {
 	}
 	l.tell(node, event)
 	return syscall.Kill(pid, sig)
+}
+
+// LimitOpenFiles lowers the limit of a machine's daemon, which the programs that it starts inherit.
+func (l *Lab) LimitOpenFiles(node string, soft, hard uint64) error {
+	pid, err := l.daemonPID(node)
+	if err != nil {
+		return err
+	}
+	return unix.Prlimit(pid, unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: soft, Max: hard}, nil)
 }
 
 // Respawn starts the daemon of a machine on which it was killed and other programs go on.
