@@ -29,8 +29,8 @@ func (f *File) Add(group string, members []string, vips ...netip.Addr) {
 // AddNodePort records the members of the group that has a node port.
 func (f *File) AddNodePort(port uint16, members []string) { f.byPort[port] = members }
 
-// members are those that the file gives a group, which it may have renamed.
-func (f *File) members(g api.Group) []string {
+// Members are those that the file gives a group, which it may have renamed.
+func (f *File) Members(g api.Group) []string {
 	if members, known := f.byName[g.Name]; known {
 		return members
 	}

@@ -117,7 +117,7 @@ func (p planner) keeps(g api.Group) bool {
 	if file == nil || p.Sealed && g.Protection != vrrp && file.byName[g.Name] == nil {
 		return false
 	}
-	return slices.Contains(file.members(g), p.change.Node)
+	return slices.Contains(file.Members(g), p.change.Node)
 }
 
 // isUp reports whether a group is up, or about to be. One whose holder is dead loses nothing,
@@ -136,7 +136,7 @@ func (p planner) move(g api.Group) Move {
 	}
 	m, members := Move{Group: g}, byWeights(g, g.Members)
 	if file := p.change.File; file != nil {
-		if members = file.members(g); len(members) == 0 {
+		if members = file.Members(g); len(members) == 0 {
 			return Move{Group: g, Why: "the new configuration has no group with these VIPs"}
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -16,7 +15,6 @@ import (
 	"github.com/solevip/solevip/api/outage"
 	"github.com/solevip/solevip/cmd/solevip/internal/cli"
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
-	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/internal/text/printable"
 )
 
@@ -46,24 +44,6 @@ func (f *client) foresee(ctx context.Context, change outage.Change) (api.Status,
 func (f *client) goingDown(ctx context.Context, change outage.Change) []outage.Move {
 	_, moves, _ := f.foresee(ctx, change)
 	return slices.DeleteFunc(moves, func(m outage.Move) bool { return !m.Warns() })
-}
-
-// membership returns the members of each group in a configuration.
-func membership(conf config.Config) *outage.File {
-	file := outage.NewFile()
-	for _, g := range conf.Groups {
-		var vips []netip.Addr
-		for _, in := range g.Instances {
-			for _, a := range in.All() {
-				vips = append(vips, a.Prefix.Addr())
-			}
-		}
-		file.Add(g.Name, g.Members, vips...)
-		if g.NodePort != 0 {
-			file.AddNodePort(g.NodePort, g.Members)
-		}
-	}
-	return file
 }
 
 func addYesFlag(c *cobra.Command) *bool {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/solevip/solevip/api/outage"
 	"github.com/solevip/solevip/cmd/solevip/internal/cli"
+	"github.com/solevip/solevip/cmd/solevip/internal/reload"
 	"github.com/solevip/solevip/config"
 )
 
@@ -73,5 +74,5 @@ func (f *client) goingDownByReload(ctx context.Context) []outage.Move {
 	if err != nil {
 		return nil
 	}
-	return f.goingDown(ctx, outage.Change{Node: s.Node, File: membership(conf)})
+	return f.goingDown(ctx, outage.Change{Node: s.Node, File: reload.Membership(conf)})
 }

@@ -1,0 +1,296 @@
+package apply
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/cmd/solevip/internal/hint"
+	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/text/printable"
+)
+
+const (
+	// shortWait is how long a reloaded node may be worse, beyond two ttls. It has a way back.
+	shortWait = 20 * time.Second
+	// longWait is for steps that have none.
+	longWait = 2 * time.Minute
+)
+
+// rollout takes the steps of a plan.
+type rollout struct {
+	*plan
+	out      io.Writer
+	expected []*node  // to be running
+	absent   []string // the names of the nodes that are missing on purpose
+}
+
+func (r *rollout) say(format string, args ...any) {
+	fmt.Fprintln(r.out, printable.Lines(fmt.Sprintf(format, args...)))
+}
+
+func (r *rollout) assess() health { return assess(r.expected, r.absent) }
+
+func (r *rollout) run(ctx context.Context) error {
+	r.expected, r.absent = filter(r.nodes, (*node).isRunning), []string{r.remove}
+	for _, n := range r.join {
+		r.absent = append(r.absent, n.name)
+	}
+	r.absent = slices.DeleteFunc(r.absent, func(name string) bool { return name == "" })
+	before := r.assess()
+	if err := r.recordUnchanged(ctx); err != nil {
+		return err
+	}
+	if err := r.startNodes(ctx, r.start); err != nil {
+		return err
+	}
+	if err := r.inTurn(r.upgrade, func(n *node) error { return r.upgradeNode(ctx, n) }); err != nil {
+		return err
+	}
+	if r.removes {
+		if err := r.removeNode(ctx); err != nil {
+			return err
+		}
+	}
+	if err := r.reloadNodes(ctx); err != nil {
+		return err
+	}
+	if err := r.startNodes(ctx, r.join); err != nil {
+		return err
+	}
+	return r.finish(ctx, before)
+}
+
+// inTurn chooses each next node by the latest statuses, because groups may move meanwhile.
+func (r *rollout) inTurn(nodes []*node, change func(*node) error) error {
+	for left := nodes; len(left) > 0; left = left[1:] {
+		left = r.inOrder(left)
+		if err := change(left[0]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// recordUnchanged writes the record on the nodes that have the right files already.
+func (r *rollout) recordUnchanged(ctx context.Context) error {
+	changing := slices.Concat(r.start, r.reload, r.join)
+	return inParallel(filter(r.expected, func(n *node) bool { return !slices.Contains(changing, n) }), func(n *node) error {
+		return r.placeForGood(ctx, n)
+	})
+}
+
+func (r *rollout) placeForGood(ctx context.Context, n *node) (err error) {
+	if len(r.staged[n]) > 0 {
+		_, err = n.run(ctx, r.staged[n].place(time.Now())) // with an empty undo
+	}
+	return err
+}
+
+// startNodes returns when the nodes have a quorum and their votes.
+func (r *rollout) startNodes(ctx context.Context, nodes []*node) error {
+	if len(nodes) == 0 {
+		return nil
+	}
+	for _, n := range nodes {
+		r.say("%s: starting", n.name)
+		if v := n.offer.version; v != "" && v != n.installed {
+			if _, err := n.run(ctx, n.offer.install); err != nil {
+				return err
+			}
+		}
+		if err := r.placeForGood(ctx, n); err != nil {
+			return err
+		}
+		if err := n.start(ctx); err != nil {
+			return err
+		}
+		r.expected = append(r.expected, n)
+		r.absent = slices.DeleteFunc(r.absent, func(name string) bool { return name == n.name })
+	}
+	return r.await(ctx, longWait, func() error {
+		h := assess(nodes, nil)
+		own := func(f fault) bool { return f.what == "daemon" || f.what == "quorum" && len(r.reload) == 0 }
+		if i := slices.IndexFunc(h.faults, own); i >= 0 {
+			return hint.With(errors.New("the daemons are started, but "+h.faults[i].text),
+				"open TCP port "+fmt.Sprint(r.dir.Config.Cluster.Port)+" between the nodes, and see solevip doctor on "+h.faults[i].node)
+		}
+		return nil
+	})
+}
+
+func (r *rollout) upgradeNode(ctx context.Context, n *node) error {
+	// A bad release must stop at the first node, also when apply is repeated.
+	if err := r.awaitReady(ctx, areaFailover); err != nil {
+		return err
+	}
+	before := r.assess()
+	r.say("%s: upgrading", n.name)
+	if _, err := n.run(ctx, n.offer.install); err != nil {
+		return err
+	}
+	err := r.await(ctx, reloadGap, func() error { return requireVersion(n) })
+	if err != nil { // the package doesn't fail if its reload is refused, and this one says why
+		err = n.solevip(ctx, "reload", "--yes")
+	}
+	if err == nil {
+		err = r.awaitRecovery(ctx, longWait, before, func() error { return requireVersion(n) })
+	}
+	if err != nil {
+		return hint.With(fmt.Errorf("%s has the new package, but: %w", n.name, err),
+			"no further node was changed; see solevip doctor on "+n.name)
+	}
+	return nil
+}
+
+func requireVersion(n *node) error {
+	if !n.isRunning() || n.status.Version != n.offer.version {
+		return fmt.Errorf("%s is not running %s", n.name, n.offer.version)
+	}
+	return nil
+}
+
+// reloadNodes gives all nodes their new files, or none.
+func (r *rollout) reloadNodes(ctx context.Context) error {
+	var changed []*node
+	err := r.inTurn(r.reload, func(n *node) error {
+		// A reload can be undone, and may be the repair. It needs only a quorum that can spare the node.
+		if err := r.awaitReady(ctx, areaQuorum); err != nil {
+			return err
+		}
+		changed = append(changed, n)
+		return r.reloadNode(ctx, n)
+	})
+	if err == nil || len(changed) == 0 || ctx.Err() != nil {
+		return err
+	}
+	r.say("%v", err)
+	for _, n := range slices.Backward(changed) {
+		if failed := r.restoreNode(ctx, n); failed != nil {
+			return hint.With(fmt.Errorf("%w; and %s could not go back to its previous files: %w", err, n.name, failed),
+				"see solevip doctor on "+n.name+", correct the files, and run apply again")
+		}
+	}
+	return hint.With(err, "all nodes have their previous files again; correct "+r.dir.Path+", and run apply again")
+}
+
+// reloadNode leaves the way back armed until the node has proved itself. If apply ends before, the
+// node takes it alone. Earlier nodes don't, because reloads at the same time could cost the quorum.
+func (r *rollout) reloadNode(ctx context.Context, n *node) error {
+	before, staged := r.assess(), r.staged[n]
+	r.say("%s: reloading", n.name)
+	undo := staged.restore() + "solevip reload --yes\n"
+	if _, err := n.run(ctx, staged.place(time.Now()), []byte(undo)...); err != nil {
+		return err
+	}
+	err := n.solevip(ctx, "reload", "--yes")
+	if err == nil {
+		err = r.awaitRecovery(ctx, shortWait+2*r.ttl, before, func() error { return requireInForce(n) })
+	}
+	if err != nil {
+		return fmt.Errorf("%s got worse with the new files: %w", n.name, err)
+	}
+	_, err = n.run(ctx, `mv "$scratch/undo" "$scratch/disarmed"`)
+	return err
+}
+
+func requireInForce(n *node) error {
+	switch {
+	case !n.isRunning() || !n.status.Configuration.InForce:
+		return errors.New("the daemon has not taken up the new files")
+	case len(n.status.Configuration.Refused) > 0:
+		return lasting{errors.New("the daemon has gone back to its previous configuration: " + n.status.Configuration.Refused[0])}
+	}
+	return nil
+}
+
+// restoreNode waits for the node's quorum, because the next node's reload needs its vote.
+func (r *rollout) restoreNode(ctx context.Context, n *node) error {
+	r.say("%s: putting the previous files back", n.name)
+	_, err := n.run(ctx, `cd "$scratch"; [ ! -e undo ] || mv undo disarmed; [ ! -e disarmed ] || sh -e disarmed`)
+	if err != nil || r.force {
+		return err
+	}
+	return r.awaitReady(ctx, areaQuorum)
+}
+
+// finish does what the statuses ask for, so that it also completes an interrupted run.
+func (r *rollout) finish(ctx context.Context, before health) error {
+	started := slices.Concat(r.start, r.join)
+	if via := r.withQuorum(started...); via != nil {
+		for _, n := range r.expected {
+			m, _ := findMachine(*via.status, n.name)
+			if m.Voter != nil && (!*m.Voter || slices.Contains(started, n)) {
+				r.say("%s: waiting until it votes", n.name)
+				if err := via.solevip(ctx, "cluster", "add", n.name); err != nil {
+					return err
+				}
+			}
+		}
+		if r.leaving != nil && r.dir.Config.Ledger.Etcd != nil {
+			if err := via.solevip(ctx, "ledger", "gc"); err != nil {
+				return err
+			}
+		}
+	}
+	for _, n := range started {
+		before.forget(n.name)
+	}
+	var err error
+	if len(started) > 0 || r.disturbs() {
+		err = r.await(ctx, shortWait+4*r.ttl, func() error {
+			now := r.assess()
+			if worse := now.worseThan(before, r.dir.Config); len(worse) > 0 {
+				return hint.With(errors.New("the nodes match "+r.dir.Path+", but "+describe(worse)), "see solevip status on a node")
+			}
+			return nil
+		})
+	}
+	if err == nil {
+		err = r.testFences(ctx)
+	}
+	if err == nil {
+		r.printResult()
+	}
+	return err
+}
+
+// testFences runs the tests that cut no power, for the members that the cluster has no such test of.
+func (r *rollout) testFences(ctx context.Context) error {
+	var tested []string
+	for _, s := range r.statuses() {
+		for _, p := range s.Problems {
+			via := r.find(p.RunOn)
+			if p.Code != problem.FenceUnverified || p.Device != "" || slices.Contains(tested, p.Node) || via == nil || !via.isConnected() {
+				continue
+			}
+			r.say("%s: testing its fence devices, which cuts no power", p.Node)
+			if err := via.solevip(ctx, "fence", "test", p.Node); err != nil {
+				return err
+			}
+			tested = append(tested, p.Node)
+		}
+	}
+	return nil
+}
+
+// printResult shows the verdicts of a member, which knows more than an arbiter.
+func (r *rollout) printResult() {
+	members := filter(r.nodes, func(n *node) bool { return n.isRunning() && !n.arbiter })
+	if len(members) == 0 {
+		return
+	}
+	groups := members[0].status.Groups
+	const most = 10
+	if len(groups) > most {
+		groups = slices.DeleteFunc(slices.Clone(groups), func(g api.Group) bool { return g.Verdict.State == api.StateReady })
+		r.say("✓ %d of %d groups are up, and can fail over", len(members[0].status.Groups)-len(groups), len(members[0].status.Groups))
+	}
+	for _, g := range groups[:min(most, len(groups))] {
+		r.say("%s", g.Headline())
+	}
+}
