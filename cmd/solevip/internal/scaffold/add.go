@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/solevip/solevip/cmd/solevip/internal/cli"
+	"github.com/solevip/solevip/cmd/solevip/internal/clusterdir"
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
 	"github.com/solevip/solevip/cmd/solevip/internal/perm"
 	"github.com/solevip/solevip/config"
@@ -22,10 +23,8 @@ import (
 	"github.com/solevip/solevip/internal/host/input"
 )
 
-const playbook = "/usr/share/doc/solevip/examples/ansible/solevip.yaml"
-
-// addition is a node that joins an existing cluster. Its directory gets a copy of the configuration,
-// and the operator adds the new lines: init never edits YAML that may have been changed by hand.
+// addition is a node that joins an existing cluster. The operator adds its lines to the configuration:
+// init never edits YAML that may have been changed by hand.
 type addition struct {
 	folders
 	host
@@ -83,9 +82,9 @@ func (s *setup) add(c *cobra.Command, flag string, json bool) (err error) {
 			"nodes": map[string]string{a.Name: a.path()}, "lines": a.lines(), "notes": append([]string{}, a.notes...), "next": a.commands(),
 		})
 	}
-	_, err = fmt.Fprintf(c.OutOrStdout(), "Wrote the directory %s. Add these entries to the existing sections of its %s:\n\n%s\n%s"+
-		"Open the firewalls for %s. Then edit that file, copy it to the other nodes' directories, and deploy:\n\n  %s\n",
-		a.path(), configName, a.lines(), cli.Fit(c.OutOrStdout(), strings.Join(append(a.notes, ""), "\n\n")),
+	_, err = fmt.Fprintf(c.OutOrStdout(), "Wrote the directory %s. Add these entries to the existing sections of %s:\n\n%s\n%s"+
+		"Open the firewalls for %s. Then edit that file, and apply it:\n\n  %s\n",
+		a.path(), filepath.Join(a.dir, configName), a.lines(), cli.Fit(c.OutOrStdout(), strings.Join(append(a.notes, ""), "\n\n")),
 		a.Name, strings.Join(a.commands(), "\n  "))
 	return err
 }
@@ -151,7 +150,7 @@ func (a *addition) checkAddress() error {
 // validate checks the new entries together with the configuration. It ignores mistakes in the
 // groups, which the operator has yet to edit.
 func (a *addition) validate() error {
-	_, err := config.Parse("", config.Merge([]byte(a.text+"\n"), []byte(a.lines())), config.Options{})
+	_, err := config.Parse("", config.Merge([]byte(a.text), []byte(a.lines())), config.Options{})
 	mistakes, _ := errors.AsType[config.Errors](err)
 	for _, p := range mistakes {
 		if p.Section == "fencing" || strings.HasPrefix(p.Key, "cluster.nodes") {
@@ -202,7 +201,7 @@ func (a *addition) write() (err error) {
 			byPath[path] = f
 		}
 	}
-	own := map[string][]byte{configName: []byte(a.text + "\n")}
+	own := map[string][]byte{}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, os.RemoveAll(a.path()))
@@ -218,6 +217,12 @@ func (a *addition) write() (err error) {
 		byPath[a.path(f.name)] = f
 	}
 	if err := os.Mkdir(a.path(), 0o700); err != nil {
+		return err
+	}
+	if _, err := a.link(); err != nil {
+		return err
+	}
+	if err := clusterdir.LinkConfig(a.path()); err != nil {
 		return err
 	}
 	for path, f := range byPath {
@@ -276,16 +281,7 @@ func issueOrRenew(authority, cluster, node string) (cert.Files, error) {
 
 // commands are the steps that remain.
 func (a *addition) commands() []string {
-	nodes, find := a.nodes(config.Member, config.Arbiter), "find"
-	for _, n := range nodes {
-		find += " " + shellPath(filepath.Join(a.dir, n))
-	}
-	all := []string{
-		"editor " + shellPath(a.path(configName)),
-		// Unlike a redirection, cp doesn't empty a file to which the copies are links.
-		fmt.Sprintf(`%s -name %s -exec cp %s {} \;`, find, configName, shellPath(a.path(configName))),
-		fmt.Sprintf("ansible-playbook -i %s,%s -u root -e solevip_files=%s %s", strings.Join(nodes, ","), a.Name, shellPath(a.dir), playbook),
-	}
+	all := []string{"editor " + shellPath(filepath.Join(a.dir, configName)), applyCommand(a.dir)}
 	for _, g := range a.conf.Groups {
 		if g.Database != nil && a.role == config.Member {
 			all = append(all, fmt.Sprintf("ssh -t root@%s solevip db init %s   # replaces the data on %[1]s, and asks first", a.Name, g.Name))

@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/solevip/solevip/cmd/solevip/internal/clusterdir"
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
 	"github.com/solevip/solevip/cmd/solevip/internal/perm"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
@@ -22,8 +23,7 @@ import (
 	"github.com/solevip/solevip/internal/cert"
 )
 
-// authorityDir is beside the nodes' directories. Package cert refuses a node of this name.
-const authorityDir = "ca"
+const authorityDir = clusterdir.Authority
 
 var (
 	plainYAML   = regexp.MustCompile(`^([A-Za-z/][\w./-]*|\d+(\.\d+){3}(/\d+)?)$`)
@@ -42,7 +42,7 @@ func yamlText(text string) string {
 func (s *setup) render(dir string) []byte {
 	var b bytes.Buffer
 	file := func(name string) string { return yamlText(filepath.Join(dir, name)) }
-	fmt.Fprintf(&b, `# The same file goes to every node. After a change: systemctl reload solevip, node by node.
+	fmt.Fprintf(&b, `# The same file goes to every node. After a change, run: solevip apply DIRECTORY
 # All keys are in /usr/share/doc/solevip/docs/configuration.md.
 cluster:
   name: %s
@@ -164,6 +164,9 @@ func (s *setup) write(ctx context.Context, dir string) (_ *config.Config, err er
 			err = errors.Join(err, os.RemoveAll(dir), s.ledger.removeIssued())
 		}
 	}()
+	if err := os.WriteFile(filepath.Join(dir, configName), s.render(perm.ConfigDir), 0o600); err != nil {
+		return nil, err
+	}
 	authority := filepath.Join(dir, authorityDir)
 	if _, err := cert.Init(authority, s.Cluster); err != nil {
 		return nil, err
@@ -200,7 +203,7 @@ func (s *setup) writeNode(dir, authority, node string) error {
 	if err != nil {
 		return err
 	}
-	files := map[string][]byte{configName: s.render(perm.ConfigDir)}
+	files := map[string][]byte{}
 	for _, path := range []string{issued.CA, issued.Cert, issued.Key} {
 		if files[filepath.Base(path)], err = os.ReadFile(path); err != nil {
 			return err
@@ -232,5 +235,5 @@ func (s *setup) writeNode(dir, authority, node string) error {
 			return err
 		}
 	}
-	return nil
+	return clusterdir.LinkConfig(dir)
 }

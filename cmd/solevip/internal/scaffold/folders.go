@@ -3,33 +3,34 @@ package scaffold
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
-	"github.com/solevip/solevip/cmd/solevip/internal/app"
+	"github.com/solevip/solevip/cmd/solevip/internal/clusterdir"
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/internal/host/input"
 )
 
-var configName = filepath.Base(app.DefaultConfig)
+const configName = clusterdir.ConfigName
 
 // folders is a directory that init wrote earlier.
 type folders struct {
 	dir  string
 	text string // of the configuration
 	conf config.Config
+	link func() (created bool, err error)
 }
 
 // findFolders returns the only cluster's directory in the working directory.
 func findFolders() (string, error) {
-	authorities, _ := filepath.Glob(filepath.Join("*", authorityDir))
+	below, _ := filepath.Glob(filepath.Join("*", authorityDir))
+	here, _ := filepath.Glob(authorityDir)
 	var dirs []string
-	for _, path := range append(authorities, authorityDir) {
-		if dir := filepath.Dir(path); len(inNodeDirs(dir, configName)) > 0 {
+	for _, path := range append(below, here...) {
+		if dir := filepath.Dir(path); len(clusterdir.InFolders(dir, configName)) > 0 {
 			dirs = append(dirs, dir)
 		}
 	}
@@ -39,35 +40,13 @@ func findFolders() (string, error) {
 	return dirs[0], nil
 }
 
-// readFolders requires that all nodes have the same configuration. It ignores the directory of a
-// node that no other lists, such as a removed one.
-func readFolders(dir string) (f folders, err error) {
-	paths, texts, listed := inNodeDirs(dir, configName), map[string]string{}, map[string]bool{}
-	nodeOf := func(path string) string { return filepath.Base(filepath.Dir(path)) }
-	for _, path := range paths {
-		b, err := config.Read(path)
-		if err != nil {
-			return f, err
-		}
-		texts[path] = strings.TrimSpace(strings.ReplaceAll(string(b), "\r\n", "\n"))
-		for _, name := range config.NodeNames(b) {
-			listed[name] = listed[name] || name != nodeOf(path)
-		}
+// readFolders requires that all nodes have the same configuration.
+func readFolders(dir string) (folders, error) {
+	d, err := clusterdir.Read(dir)
+	if err == nil {
+		err = d.RequireEqualCopies()
 	}
-	if len(paths) == 0 {
-		return f, hint.With(fmt.Errorf("%s has no node's directory with a %s", dir, configName), "name the directory that solevip init wrote with --dir")
-	}
-	if current := slices.DeleteFunc(slices.Clone(paths), func(p string) bool { return !listed[nodeOf(p)] }); len(current) > 0 {
-		paths = current
-	}
-	f.dir, f.text = dir, texts[paths[0]]
-	for _, path := range paths {
-		if texts[path] != f.text {
-			return f, hint.With(fmt.Errorf("%s and %s differ; nothing was written", paths[0], path), "copy the right one to every node's directory")
-		}
-	}
-	f.conf, err = config.Parse(paths[0], []byte(f.text+"\n"), config.Options{})
-	return f, err
+	return folders{dir, d.Text, d.Config, d.Link}, err
 }
 
 // nodes returns the names of the nodes with one of the roles.

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/solevip/solevip/cmd/solevip/internal/clusterdir"
 	"github.com/solevip/solevip/internal/cert"
 	"github.com/solevip/solevip/internal/host/input"
 )
@@ -88,23 +89,12 @@ func possibleCopies(authority, name string) []string {
 		return nil
 	}
 	cluster := filepath.Join(authority, "..")
-	paths := inNodeDirs(cluster, name)
+	paths := clusterdir.InFolders(cluster, name)
 	entries, _ := os.ReadDir(authority)
 	for _, tenant := range entries {
 		if tenant.IsDir() {
-			paths = append(paths, inNodeDirs(filepath.Join(cluster, "..", tenant.Name()), tenantName)...)
-		}
-	}
-	return paths
-}
-
-// inNodeDirs returns a file's path in each subdirectory that has a configuration file.
-func inNodeDirs(cluster, name string) (paths []string) {
-	entries, _ := os.ReadDir(cluster)
-	for _, node := range entries {
-		dir := filepath.Join(cluster, node.Name())
-		if _, err := os.Stat(filepath.Join(dir, configName)); err == nil {
-			paths = append(paths, filepath.Join(dir, name))
+			tenantDir := filepath.Join(cluster, "..", tenant.Name())
+			paths = append(paths, clusterdir.InFolders(tenantDir, tenantName)...)
 		}
 	}
 	return paths
@@ -139,7 +129,7 @@ func readBlock(path string) []byte {
 	return block.Bytes
 }
 
-// overwrite writes in place, which keeps the owner and the mode that the playbook deploys.
+// overwrite writes in place, which keeps the owner and the mode of the file.
 func overwrite(path, source string, suffix ...byte) error {
 	content, err := os.ReadFile(source)
 	if err != nil {
