@@ -61,23 +61,15 @@ func (f *systemdFlags) readPackage() ([]byte, error) {
 	return nil, errors.New("no package in dist: run `make packages`, or name one with --deb")
 }
 
-// startCluster does the README's first two steps on the client, and waits for the address.
+// startCluster does the README's first two steps on the client.
 const startCluster = `dpkg-deb -x /mnt/solevip.deb unpacked
 yes ` + nspawn.BMCPassword + ` | unpacked/usr/sbin/solevip init --cluster orders \
 	--members db1=10.0.0.5,db2=10.0.0.6 --arbiters arb=10.0.0.7 --group orders --vip ` + systemdVIP + `/24 --interface eth0 \
 	--ipmi db1=10.1.0.5,db2=10.1.0.6 --ipmi-user ` + nspawn.BMCUser + `
-for node in db1 db2 arb; do
-	ssh root@$node apt-get install -y /mnt/solevip.deb
-	scp orders/$node/* root@$node:/etc/solevip/
-done
-ssh root@db1 systemctl enable --now solevip
-ssh root@db2 systemctl enable --now solevip
-ssh root@arb systemctl enable --now solevip-arbiter
-until ping -c 1 -W 1 ` + systemdVIP + ` >/dev/null; do sleep 0.2; done`
+unpacked/usr/sbin/solevip apply orders --user root --package /mnt/solevip.deb`
 
 // withThreeMembers changes those commands for db3 in place of the arbiter.
-var withThreeMembers = strings.NewReplacer(" --arbiters arb=", ",db3=", "db2=10.1.0.6", "db2=10.1.0.6,db3=10.1.0.7",
-	"db2 arb", "db2 db3", "root@arb", "root@db3", "solevip-arbiter", "solevip")
+var withThreeMembers = strings.NewReplacer(" --arbiters arb=", ",db3=", "db2=10.1.0.6", "db2=10.1.0.6,db3=10.1.0.7")
 
 const systemdVIP = "10.0.0.100"
 

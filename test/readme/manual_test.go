@@ -111,8 +111,6 @@ func TestOnlyTheChangelogNamesOldReleases(t *testing.T) {
 	maps.Copy(texts, readmes(t))
 	changelog := texts["CHANGELOG.md"]
 	delete(texts, "CHANGELOG.md")
-	// The steps for upgrades and certificates still say from which release they lead.
-	texts["docs/operation.md"], _, _ = strings.Cut(texts["docs/operation.md"], "\n## Upgrading\n")
 	for name, text := range texts {
 		if named := oldReleases(changelog, text); len(named) > 0 {
 			t.Errorf("%s names the releases %q: move what concerns them to CHANGELOG.md", name, named)

@@ -164,7 +164,7 @@ func (s *site) setTTL() {
 	if ttl == "default" {
 		return
 	}
-	s.run(nspawn.Client, fmt.Sprintf(`for file in orders/*/solevip.yaml; do
+	s.run(nspawn.Client, fmt.Sprintf(`for file in $(find orders -name solevip.yaml -type f); do
 		grep -q '^ledger:' $file || sed -i '/^metrics:/i ledger:\n' $file
 		grep -q '^  ttl:' $file || sed -i '/^ledger:/a\  ttl: 3s' $file
 		sed -i 's/ttl: 3s/ttl: %s/' $file

@@ -54,11 +54,11 @@ func FencedPair(t *testing.T, changes ...string) Steps {
 	return steps.with(t, lastTwo, Quoted(t, Examples, "--ipmi "), "--database mysql", "--database mariadb").with(t, changes...)
 }
 
-// ThreeMembers is like [FencedPair], for three members with BMCs, as docs/install.md sets them up.
+// ThreeMembers is like [FencedPair], for three members with BMCs.
 func ThreeMembers(t *testing.T, changes ...string) Steps {
 	t.Helper()
 	steps := WithoutPowerDevice(t, "mariadb")
-	blocks := Blocks(t, "docs/install.md", "Three database servers", "sh", 2)
+	blocks := Blocks(t, Examples, "Three database servers", "sh", 2)
 	steps.Init, steps.Try = afterBuild(t, Examples, "Before you begin")+blocks[0], blocks[1]
 	return steps.with(t, changes...)
 }
