@@ -113,6 +113,8 @@ func (p *probe) problems(f facts) []dbstate.Problem {
 		missingPrograms(), p.relaySync.Problems(f.set[relaysync.Variable], p.files.storesRelaySync))
 	if schedulerMayStartEarly(p.o, f) {
 		out = append(out, mysqlbase.InBackground(p.o.Log, &p.lane, &p.earlyEvents, "events", p.host.SurveyEvery(p.earlyEvents.Last()), p.checkEarlyEvents)...)
+	} else {
+		p.earlyEvents.Expire() // a result from before db init says nothing if the file is lost later
 	}
 	if p.o.Control == "" {
 		for _, found := range unitProblems(p.o.Unit, p.host.Unit().DropIn()) { // only a primary's stop acknowledges
