@@ -168,7 +168,6 @@ func (r *rollout) reloadNodes(ctx context.Context) error {
 	if err == nil || len(changed) == 0 || ctx.Err() != nil {
 		return err
 	}
-	r.say("%v", err)
 	for _, n := range slices.Backward(changed) {
 		if failed := r.restoreNode(ctx, n); failed != nil {
 			return hint.With(fmt.Errorf("%w; and %s could not go back to its previous files: %w", err, n.name, failed),
