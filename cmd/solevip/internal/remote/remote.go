@@ -50,8 +50,9 @@ type Shell struct {
 	host   string
 	ssh    *exec.Cmd
 	in     io.WriteCloser
-	out    *bufio.Reader
-	stderr bytes.Buffer // of ssh; read it only after wait
+	stdout io.Closer
+	out    *bufio.Reader // of stdout
+	stderr bytes.Buffer  // of ssh; read it only after wait
 	wait   func() error
 }
 
@@ -72,7 +73,7 @@ func Open(ctx context.Context, l Login) (*Shell, error) {
 	if err := cmp.Or(errIn, errOut, s.ssh.Start()); err != nil {
 		return nil, err
 	}
-	s.in, s.out = in, bufio.NewReader(out)
+	s.in, s.stdout, s.out = in, out, bufio.NewReader(out)
 	defer context.AfterFunc(ctx, s.kill)()
 	if err := s.serve(l); err != nil {
 		s.Close()
@@ -185,7 +186,12 @@ func (s *Shell) Run(ctx context.Context, script string, input []byte) ([]byte, e
 	return both[:stdout], err
 }
 
-func (s *Shell) kill() { _ = s.ssh.Process.Kill() } // it may have ended
+// kill also closes the pipes, because ssh may have passed them to the master of a shared connection.
+func (s *Shell) kill() {
+	_ = s.ssh.Process.Kill() // it may have ended
+	s.in.Close()
+	s.stdout.Close()
+}
 
 // Close ends the connection, and waits for the script undo. It may be called again.
 func (s *Shell) Close() {
