@@ -207,18 +207,29 @@ func unidentified(cl *snapshot.Cluster) (out []api.Problem) {
 		untried := slices.IndexFunc(checks, func(c snapshot.DeviceCheck) bool {
 			return c.Health.TrialKey != "" && cl.Record.Devices[n.Name][c.Health.TrialKey].Identity != snapshot.TrialPassed
 		})
-		switch {
+		switch unrecorded := slices.IndexFunc(checks, known); {
 		case !cl.Known || away:
-		case slices.ContainsFunc(checks, known):
+		case unrecorded >= 0:
 			out = append(out, api.Problem{
-				Code: problem.FenceUnverified, Node: n.Name, What: fmt.Sprintf("the fence devices of %s have not been verified to control that machine", n.Name),
-				Remedy: "verify them once from another member (this powers nothing off)", Command: problem.Solevip("fence", "test", n.Name), RunOn: cl.Self,
+				Code: problem.FenceUnverified, Node: n.Name, Device: checks[unrecorded].Health.Device,
+				What:    "the fence devices of " + n.Name + " have not been verified to control that machine",
+				Remedy:  "verify them once from another member (this powers nothing off)",
+				Command: identifyCommand(n.Name), RunOn: cl.Self,
 			})
 		case untried >= 0:
 			out = append(out, needsTrial(cl, n.Name, checks[untried]))
 		}
 	}
 	return out
+}
+
+func identifyCommand(node string) string { return problem.Solevip("fence", "test", node) }
+
+// isIdentifiedSince reports whether a peer still asks for a fence test that has passed. Its findings
+// follow some seconds behind the ledger.
+func isIdentifiedSince(cl *snapshot.Cluster, p api.Problem) bool {
+	_, isRecorded := cl.Record.Devices[p.Node][p.Device]
+	return isRecorded && p.Code == problem.FenceUnverified && p.Command == identifyCommand(p.Node)
 }
 
 // needsTrial asks for a power-off by a device that can't say which machine it controls.

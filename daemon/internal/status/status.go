@@ -114,7 +114,7 @@ func findingsOf(snap *snapshot.Snapshot, node string) *api.Findings {
 	if f == nil {
 		return nil
 	}
-	dropFindings(f, func(p api.Problem) bool { return serverHasRecovered(snap, node, p) })
+	dropFindings(f, func(p api.Problem) bool { return serverHasRecovered(snap, node, p) || isIdentifiedSince(cl, p) })
 	failed := append(failureProblems(snap, node), serviceProblems(snap, node)...)
 	f.Problems, f.Warnings = append(failed, f.Problems...), append(problem.Texts(failed), f.Warnings...)
 	return f

@@ -9,6 +9,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/claim"
+	"github.com/solevip/solevip/daemon/internal/findings"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/snapshot/snapshottest"
 	"github.com/solevip/solevip/fence"
@@ -104,6 +105,23 @@ func TestDevicesThatNobodyIdentifiedAreNamed(t *testing.T) {
 	cl.Record.Devices = map[string]map[string]arbiter.Device{"db2": {"ipmi": {Identity: "serial 7"}}}
 	if got := unidentified(cl); got != nil {
 		t.Errorf("it is recorded: %q", got)
+	}
+}
+
+// A node publishes its findings some seconds after the ledger has recorded a fence test.
+func TestAPeerDoesNotAskForAFenceTestThatHasPassed(t *testing.T) {
+	snap := snapshottest.New(arbiter.Group{})
+	cl := snap.Cluster
+	snapshottest.Renew(cl, time.Second, "db1", "db2")
+	check := snapshot.DeviceCheck{Health: fence.Health{Level: 1, Device: "ipmi", Identity: "serial 7"}}
+	cl.Paths = map[string]snapshot.FencePath{"db1": {Checks: []snapshot.DeviceCheck{check}}}
+	old := api.Findings{Problems: append(unidentified(cl), needsTrial(cl, "db1", check))}
+	cl.Record.Findings = map[string]string{"db2": findings.Encode(old, nil, nil, snapshottest.Boot("db2"))}
+	for recorded, want := range map[string]int{"another device": 2, "ipmi": 1} {
+		cl.Record.Devices = map[string]map[string]arbiter.Device{"db1": {recorded: {Identity: "serial 7"}}}
+		if f := findingsOf(snap, "db2"); len(f.Problems) != want {
+			t.Errorf("with %s recorded: %q", recorded, f.Warnings)
+		}
 	}
 }
 
