@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"time"
+
+	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 // State is how a node stands, in a few words.
@@ -52,22 +55,38 @@ func (n Machine) registration() string {
 	return "online"
 }
 
-// Text is a fence on a line: for which group or operator, and how it ended, if it did.
+// Text is a fence as a sentence: who did what, for which group or operator, and how it ended.
 func (f Fence) Text() string {
-	text := fmt.Sprintf("fence of %s by %s", f.Target, f.By)
+	purpose, device := "", ""
 	if f.Group != "" {
-		text += fmt.Sprintf(" for %s epoch %d", f.Group, f.Epoch)
+		purpose = " for group " + f.Group
 	} else if f.Operator != "" {
-		text += fmt.Sprintf(" for operator %s (%s)", f.Operator, f.Reason)
-	}
-	text += ": " + cmp.Or(f.Outcome, "in progress")
-	if f.Evidence != "" {
-		text += ", " + f.Evidence
+		purpose = printable.WithReason(" as ordered by "+f.Operator, f.Reason)
 	}
 	if f.Method != "" {
-		text += " (" + f.Method + ")"
+		device = " (" + f.Method + ")"
 	}
-	if f.Group != "" && f.Reason != "" {
+	var text string
+	switch {
+	case f.State == "lifted":
+		return fmt.Sprintf("%s unfenced %s, which may hold groups again", cmp.Or(f.Operator, "an operator"), f.Target)
+	case f.Evidence == "operator-attested":
+		return printable.WithReason(problem.Attestor(f.Method)+" confirmed that "+f.Target+" has stopped", f.Detail)
+	case f.Outcome == "on":
+		return fmt.Sprintf("%s powered %s on again%s", f.By, f.Target, device)
+	case f.Outcome == "not-on":
+		return fmt.Sprintf("%s failed to power %s on again%s", f.By, f.Target, device)
+	case f.Outcome == "":
+		text = fmt.Sprintf("%s is fencing %s%s", f.By, f.Target, purpose)
+	case f.Outcome == "off":
+		proof := problem.EvidenceWords(cmp.Or(f.Evidence, "power-off-verified"))
+		text = fmt.Sprintf("%s fenced %s%s: %[2]s %[4]s", f.By, f.Target, purpose, proof)
+	case f.Outcome == "not-off":
+		text = fmt.Sprintf("%s failed to fence %s%s: the power did not go off", f.By, f.Target, purpose)
+	default:
+		text = fmt.Sprintf("%s failed to fence %s%s: the power state is unknown", f.By, f.Target, purpose)
+	}
+	if text += device; f.Group != "" && f.Reason != "" {
 		text += "; on " + f.Target + ", " + f.Reason
 	}
 	return text

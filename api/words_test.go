@@ -17,3 +17,22 @@ func TestANodesStateSaysOnlyWhatIsCurrent(t *testing.T) {
 		}
 	}
 }
+
+func TestAFenceIsToldInPlainWords(t *testing.T) {
+	for want, f := range map[string]Fence{
+		"db2 is fencing db1 for group shop":                 {Group: "shop"},
+		"db2 is fencing db1 as ordered by ann (smoke)":      {Operator: "ann", Reason: "smoke"},
+		"db2 fenced db1: db1 is confirmed powered off":      {Outcome: "off", Evidence: "power-off-verified"},
+		"db2 failed to fence db1: the power did not go off": {Outcome: "not-off"},
+		"db2 powered db1 on again (ipmi)":                   {Outcome: "on", Group: "shop", Method: "ipmi"},
+		"db2 failed to power db1 on again":                  {Outcome: "not-on"},
+		"ann unfenced db1, which may hold groups again":     {State: "lifted", Operator: "ann"},
+		"ann confirmed that db1 has stopped (no cords)": {
+			Outcome: "off", Evidence: "operator-attested", Method: "operator ann", Detail: "no cords",
+		},
+	} {
+		if f.By, f.Target = "db2", "db1"; f.Text() != want {
+			t.Errorf("got %q, want %q", f.Text(), want)
+		}
+	}
+}

@@ -83,7 +83,8 @@ func failbackText(f api.Failback, holder string, now time.Time) string {
 		return fmt.Sprintf("%s in %v", move, left)
 	}
 	if f.DelayMS > 0 {
-		return fmt.Sprintf("%s; %s follows %v after that ends", f.Why, move, time.Duration(f.DelayMS)*time.Millisecond)
+		delay := time.Duration(f.DelayMS) * time.Millisecond
+		return fmt.Sprintf("%s; once that is over, %s begins after %v", f.Why, move, delay)
 	}
-	return f.Why + "; " + move + " follows when that ends"
+	return f.Why + "; once that is over, " + move + " begins"
 }

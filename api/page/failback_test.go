@@ -30,7 +30,7 @@ func TestFailbackLines(t *testing.T) {
 		"g0 is not on its preferred member lb1: failback in 22s",
 		"g1 is not on its preferred member lb1: failback in 4m30s, after a back-off for repeated moves",
 		"g2 is not on its preferred member lb1: failback is due now",
-		"g3 is not on its preferred member lb1: lb1 is not responding; failback follows 30s after that ends",
+		"g3 is not on its preferred member lb1: lb1 is not responding; once that is over, failback begins after 30s",
 		"g4 is not on its preferred member lb1: pinned to lb2 by a switchover; to end the pin: solevip switchover g4 --resume-failback",
 		"g5 and g6 are not on their preferred member lb1: preempt is off, so there is no automatic failback",
 	}
