@@ -24,7 +24,7 @@ body:
     id: status
     attributes:
       label: Status
-      description: The output of `solevip status`, `solevip doctor` and `solevip history` on the affected node.
+      description: The output of `solevip status`, `solevip doctor --all` and `solevip history` on the affected node.
       render: text
   - type: textarea
     id: log

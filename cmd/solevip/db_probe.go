@@ -24,7 +24,8 @@ each pause. After Ctrl-C or --duration, it checks that every acknowledged row ex
 table. It runs on any machine, against any MariaDB, MySQL or PostgreSQL, without a daemon or root.
 
   solevip db probe mysql://app@10.0.0.100/shop
-  solevip db probe postgresql://app@db1:5000,db2:5000,db3:5000/shop --duration 5m -o json
+  solevip db probe postgresql://app@db1:5000,db2:5000,db3:5000/shop \
+    --duration 5m -o json
 
 The password comes from --password-file, PGPASSWORD, ~/.pgpass, MYSQL_PWD or a prompt, and never from
 the URL. PostgreSQL's URL takes libpq's common parameters; mysql:// and mariadb:// take ssl-mode,

@@ -10,7 +10,6 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/api/dbstatus"
-	"github.com/solevip/solevip/api/page"
 	"github.com/solevip/solevip/cmd/solevip/internal/cli"
 	"github.com/solevip/solevip/cmd/solevip/internal/dbinit"
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
@@ -97,15 +96,14 @@ func printDatabase(w io.Writer, s api.Status, g api.Group) {
 		printServer(w, s.Node, g, problems)
 	}
 	for _, p := range problems {
-		p.Command = page.Task{Command: p.Command, RunOn: p.RunOn}.CommandAt(s.Node)
-		advice := p.Advice()
+		next := formatAdvice(w, s.Node, p)
 		if p.What == "" { // the first line has it
-			fmt.Fprintf(w, "  next%s: %s\n", p.Code.Tag(), advice)
+			fmt.Fprintf(w, "  next%s: %s\n", p.Code.Tag(), next)
 			continue
 		}
 		fmt.Fprintf(w, "  ! %s%s\n", problem.Reword(p.What), p.Code.Tag())
-		if advice != "" {
-			fmt.Fprintf(w, "    next: %s\n", advice)
+		if next != "" {
+			fmt.Fprintf(w, "    next: %s\n", next)
 		}
 	}
 }

@@ -16,7 +16,8 @@ func TestDoctorNamesTheNodeOfACommand(t *testing.T) {
 		var out strings.Builder
 		var c cobra.Command
 		c.SetOut(&out)
-		if err := printFindings(&c, node, []doctor.Finding{stopped}, 0); err != nil || !strings.Contains(out.String(), want) {
+		err := printFindings(&c, node, []doctor.Finding{stopped}, false)
+		if err != nil || !strings.Contains(out.String(), want) {
 			t.Errorf("on %s: %v\n%s", node, err, &out)
 		}
 	}

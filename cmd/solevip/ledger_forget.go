@@ -26,7 +26,7 @@ again, and the recorded primaries and fence device identities are lost. To keep 
 move the ledger instead: see solevip ledger --help.
 
   solevip ledger forget
-  solevip ledger forget --yes-i-mean orders      (in scripts)`
+  solevip ledger forget --yes-i-mean orders  # in scripts`
 
 func newLedgerForget() *cobra.Command {
 	c := &cobra.Command{Use: "forget", Short: "leave the ledger, to begin with an empty one", Long: ledgerForgetUsage, Args: cli.Exactly()}

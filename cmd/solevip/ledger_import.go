@@ -29,7 +29,7 @@ const ledgerImportUsage = `import initializes the configured ledger from an expo
 on etcd or at remote arbiters must be empty or sealed. For the embedded one, stop this node's daemon.
 
   solevip ledger import ledger.json -c /etc/solevip/solevip.yaml
-  solevip ledger import ledger.json --off db2 --yes-i-mean orders      (in scripts)
+  solevip ledger import ledger.json --off db2 --yes-i-mean orders  # in scripts
 
 A sealed export moves the ledger. Afterwards restart each daemon with the new configuration, holders last.
 Databases keep their primary.

@@ -36,9 +36,13 @@ func grow() {
 }
 
 // wantCode runs the command and wants one of its exit codes: code N ARGS...
+// A command that only reports must also fit a terminal of 80 columns.
 func wantCode(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 1 {
 		ts.Fatalf("usage: code N ARGS...")
+	}
+	if isReport(args[1:]) {
+		_, _ = runAtNarrowTerminal(ts, args[1:]) // the second run's exit code counts
 	}
 	wantCodeOf(ts, args[0], "solevip", args[1:]...)
 }

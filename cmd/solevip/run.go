@@ -34,7 +34,8 @@ func newRun() *cobra.Command {
 	addRunFlags(c, &f)
 	onlyArbiter := c.Flags().Bool("only-arbiter", false, "exit with 3 unless this node is an arbiter; for solevip-arbiter.service")
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		err := server.Run(c.Context(), server.Options{Paths: f, OnlyArbiter: *onlyArbiter}, server.LogTo(c.ErrOrStderr()))
+		log := server.LogTo(cli.Verbatim(c.ErrOrStderr()))
+		err := server.Run(c.Context(), server.Options{Paths: f, OnlyArbiter: *onlyArbiter}, log)
 		if errors.Is(err, server.ErrMember) {
 			return cli.UsageError(err)
 		}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/solevip/solevip/cmd/solevip/internal/cli"
+
 	"github.com/solevip/solevip/vip/saved"
 )
 
@@ -33,7 +35,7 @@ func newRunNFT() *cobra.Command {
 			nft = exec.Command(args[0], append(options, "-f", "-")...)
 			nft.Stdin = strings.NewReader(rules)
 		}
-		nft.Stdout, nft.Stderr = c.OutOrStdout(), c.ErrOrStderr()
+		nft.Stdout, nft.Stderr = cli.Verbatim(c.OutOrStdout()), cli.Verbatim(c.ErrOrStderr())
 		err := nft.Run()
 		if failed, ok := errors.AsType[*exec.ExitError](err); ok && failed.Exited() {
 			return exit(failed.ExitCode())

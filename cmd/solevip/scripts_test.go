@@ -71,7 +71,7 @@ func scriptsIn(dir string) testscript.Params {
 		Dir: dir, Condition: condition, Setup: setUpScript,
 		Cmds: map[string]func(ts *testscript.TestScript, neg bool, args []string){
 			"needs": needs, "isolated": isolated, "next": next,
-			"code": wantCode, "in": inside, "on": onHost, "terminal": atTerminal,
+			"code": wantCode, "in": inside, "on": onHost, "terminal": atTerminal, "narrow": atNarrowTerminal,
 			"begin": begin, "halt": halt, "crash": crash,
 			"small": small, "fill": fill, "empty": empty,
 			"eventually": eventually, "waitout": waitOut, "awaitfile": awaitFile, "waitsocket": waitSocket,

@@ -1,18 +1,32 @@
 package main
 
 import (
+	"os"
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
+
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/api/page"
+	"github.com/solevip/solevip/cmd/solevip/internal/cli"
 )
 
 func TestOnATerminalACommandHasALineOfItsOwn(t *testing.T) {
-	var out strings.Builder
-	printTasks(&out, "arb", []page.Task{{Text: "it is broken; then", Command: "solevip fence test db1", RunOn: "db2"}, {Text: "no command"}}, true)
-	if want := "warning: it is broken; then:\n    solevip fence test db1  # on db2\nwarning: no command\n"; out.String() != want {
-		t.Errorf("got %q", out.String())
+	tasks := []page.Task{
+		{Text: "it is broken; then", Command: "solevip fence test db1", RunOn: "db2"}, {Text: "no command"},
+	}
+	t.Setenv("NO_COLOR", "1")
+	got, err := showOnTerminal(func(terminal *os.File) error {
+		var c cobra.Command
+		c.SetOut(terminal)
+		cli.FitToTerminal(&c)
+		printTasks(c.OutOrStdout(), "arb", tasks)
+		return nil
+	})
+	const want = "warning: it is broken; then:\n    solevip fence test db1  # on db2\nwarning: no command\n"
+	if got != want || err != nil {
+		t.Errorf("got %q, %v", got, err)
 	}
 }
 

@@ -233,7 +233,8 @@ func (r *router) startDelay(s statement) {
 
 func (in *instance) readState(s statement) {
 	in.master = s.word(0) == "MASTER" // keepalived takes every other spelling for BACKUP
-	in.drop(s, "the priorities decide alone; keepalived's MASTER begins as a backup, too, and is active a moment later")
+	in.router.noteHarmless(s, in.label()+
+		"the priorities decide alone; keepalived's MASTER begins as a backup, too, and is active a moment later")
 }
 
 func (in *instance) readVersion(s statement) {

@@ -71,15 +71,39 @@ type Note struct {
 	// imported file. Both may be empty, and the second has a line for each key that changes.
 	KeepalivedLine string `json:"keepalived_line,omitempty"`
 	SolevipLine    string `json:"solevip_line,omitempty"`
+
+	isHarmless bool // although the statement was dropped, clients and peers notice no difference
+}
+
+// NeedsReview reports whether solevip may behave differently from keepalived because of the statement.
+func (n Note) NeedsReview() bool { return n.Fate != Mapped && !n.isHarmless }
+
+// Summary is the note without its edits.
+func (n Note) Summary() string {
+	return fmt.Sprintf("%v: %s: %s: %s", n.Place, n.Fate, n.Keyword, n.Text)
+}
+
+// Edit is a line that a note suggests, after the words that say where to write it.
+type Edit struct{ Where, Line string }
+
+// Edits are the note's suggestions, in the order in which people read them.
+func (n Note) Edits() []Edit {
+	var edits []Edit
+	where, verb := "write in solevip.yaml:", "write"
+	for line := range strings.Lines(n.SolevipLine) {
+		edits = append(edits, Edit{where, strings.TrimSuffix(line, "\n")})
+		where, verb = "and beside it:", "or"
+	}
+	if n.KeepalivedLine != "" {
+		edits = append(edits, Edit{verb + " in keepalived.conf, and import again:", n.KeepalivedLine})
+	}
+	return edits
 }
 
 func (n Note) String() string {
-	text, lead := fmt.Sprintf("%v: %s: %s: %s", n.Place, n.Fate, n.Keyword, n.Text), "write"
-	if n.SolevipLine != "" {
-		text, lead = text+"\n    write in solevip.yaml: "+strings.ReplaceAll(n.SolevipLine, "\n", "\n    and beside it: "), "or"
-	}
-	if n.KeepalivedLine != "" {
-		text += "\n    " + lead + " in keepalived.conf, and import again: " + n.KeepalivedLine
+	text := n.Summary()
+	for _, e := range n.Edits() {
+		text += "\n    " + e.Where + " " + e.Line
 	}
 	return text
 }

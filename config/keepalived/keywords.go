@@ -2,6 +2,7 @@ package keepalived
 
 import (
 	"maps"
+	"slices"
 	"strings"
 )
 
@@ -19,10 +20,20 @@ func (g globalRule) apply(r *router, s statement) {
 	if g.read != nil {
 		g.read(r, s)
 	}
-	if g.text != "" {
+	if g.fate == Dropped && slices.Contains(harmlessGlobals, s.keyword()) {
+		r.noteHarmless(s, g.text)
+	} else if g.text != "" {
 		r.note(s, g.fate, g.text)
 	}
 }
+
+// harmlessGlobals are dropped, but only tune keepalived's own processes.
+var harmlessGlobals = strings.Fields(`linkbeat_use_polling vrrp_skip_check_adv_addr max_auto_priority
+	min_auto_priority_delay child_wait_time random_seed vrrp_rx_bufs_policy vrrp_rx_bufs_multiplier
+	vrrp_netlink_cmd_rcv_bufs vrrp_netlink_cmd_rcv_bufs_force vrrp_netlink_monitor_rcv_bufs
+	vrrp_netlink_monitor_rcv_bufs_force process_monitor_rcv_bufs process_monitor_rcv_bufs_force
+	lvs_netlink_cmd_rcv_bufs lvs_netlink_cmd_rcv_bufs_force lvs_netlink_monitor_rcv_bufs
+	lvs_netlink_monitor_rcv_bufs_force`)
 
 const (
 	noSched    = "scheduling is left to the service manager (CPUSchedulingPolicy= and the like in the unit)"

@@ -150,6 +150,11 @@ func readRouter(s Source, o Options, log *journal) (*router, error) {
 
 func (r *router) note(s statement, f Fate, text string) { r.log.add(s.at, f, s.keyword(), text) }
 
+// noteHarmless drops a statement that needs no review.
+func (r *router) noteHarmless(s statement, text string) {
+	r.log.put(Note{Place: s.at, Fate: Dropped, Keyword: s.keyword(), Text: text, isHarmless: true})
+}
+
 // top reads a statement outside all blocks.
 func (r *router) top(s statement) {
 	switch k := s.keyword(); k {
@@ -206,7 +211,7 @@ func (r *router) globals(s statement) {
 		case known:
 			rule.apply(r, g)
 		case k == "linkbeat_use_polling":
-			r.note(g, Dropped, topDropped["linkbeat_interfaces"])
+			r.noteHarmless(g, topDropped["linkbeat_interfaces"])
 		default:
 			r.note(g, Unknown, unknownText)
 		}

@@ -92,7 +92,7 @@ func (b *bed) isHealthyAndDelayed(primary, when string) {
 	if behind := b.lastHeartbeat(primary) - b.lastHeartbeat(third); behind < 8 || !isWell() {
 		b.t.Fatalf("%s it is %d heartbeats behind, with the problems %+v", when, behind, s.Problems)
 	}
-	if doctor, _ := b.ask(third, "doctor"); strings.Contains(doctor, "can't take over now") {
+	if doctor, _ := b.ask(third, "doctor", "--all"); strings.Contains(doctor, "can't take over now") {
 		b.t.Errorf("%s, doctor says:\n%s", when, doctor)
 	}
 }

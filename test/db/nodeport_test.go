@@ -235,7 +235,11 @@ func TestOperatingANodePort(t *testing.T) {
 	primary := b.primaryNode()
 	standby := lab.Other(primary)
 	b.portIsOnlyOn(standby, ":5001")
-	for _, args := range [][]string{{"status"}, {"doctor", "-c", b.ConfigFile(), "--node", primary}, {"check", "-c", b.ConfigFile(), "--node", primary}} {
+	for _, args := range [][]string{
+		{"status"},
+		{"doctor", "--all", "-c", b.ConfigFile(), "--node", primary},
+		{"check", "-c", b.ConfigFile(), "--node", primary},
+	} {
 		out, _ := b.ask(primary, args...)
 		if t.Log(out); !strings.Contains(out, "port 5000") || regexp.MustCompile(`247\.86|VRRP|ARP|gateway`).MatchString(out) {
 			t.Errorf("%s must name the port, and nothing that only a VIP needs", args[0])

@@ -76,7 +76,8 @@ var claimsOutage = regexp.MustCompile(`(?m)is down|: down,|  down( |$)|nobody wr
 // blamesLogin checks that each command names password_file, and reports no outage.
 func (b *bed) blamesLogin(node string) {
 	b.t.Helper()
-	for _, command := range [][]string{{"status"}, {"db", "status"}, {"doctor", "--config", b.ConfigFile(), "--node", node}} {
+	doctor := []string{"doctor", "--all", "--config", b.ConfigFile(), "--node", node}
+	for _, command := range [][]string{{"status"}, {"db", "status"}, doctor} {
 		out, _ := b.ask(node, command...) // a problem sets the exit code
 		if b.t.Logf("solevip %v on %s:\n%s", command, node, out); !strings.Contains(out, "password_file") || claimsOutage.MatchString(out) {
 			b.t.Errorf("solevip %v on %s doesn't blame the login alone", command, node)

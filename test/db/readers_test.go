@@ -101,7 +101,7 @@ func TestReadersStayOnAnyReplica(t *testing.T) {
 			first, before := b.readers()
 			other := map[string]string{standby: spare, spare: standby}[first]
 			for _, node := range b.servers {
-				if out, _ := b.ask(node, "doctor"); strings.Contains(out, "can't take over now") {
+				if out, _ := b.ask(node, "doctor", "--all"); strings.Contains(out, "can't take over now") {
 					b.t.Errorf("doctor on %s:\n%s", node, out)
 				}
 			}

@@ -34,7 +34,7 @@ func (r *routers) prints(node, verb string, patterns ...string) {
 		args = append(args, "-c", r.file, "--node", node)
 	}
 	if verb == "doctor" {
-		args = append(args, "--state-dir", filepath.Join(r.dir, node, "state"))
+		args = append(args, "--all", "--state-dir", filepath.Join(r.dir, node, "state"))
 	}
 	commandPrints(r.t, r.ns(node), args, patterns...)
 }
@@ -52,7 +52,10 @@ func TestDoctorTriesTheFirewall(t *testing.T) {
 	c := newCluster(t, func(o *lab.Options) { o.Protection, o.TTL = "lease", 3*time.Second })
 	doctor := func(node string, patterns ...string) {
 		t.Helper()
-		commandPrints(t, c.Namespace(node), []string{"doctor", "-c", c.ConfigFile(), "--node", node, "--run-dir", c.RunDir(node), "--state-dir", t.TempDir()}, patterns...)
+		commandPrints(t, c.Namespace(node), []string{
+			"doctor", "--all", "-c", c.ConfigFile(), "--node", node,
+			"--run-dir", c.RunDir(node), "--state-dir", t.TempDir(),
+		}, patterns...)
 	}
 	doctor("db2", `^ok +firewall`, `^ok +adverts db1`, `^ok +peer arb +connects to this node`)
 	if out, err := c.in("db2", "nft", firewall("input", "ip protocol 112 drop; ip saddr 10.77.0.11 tcp dport 7420 tcp flags syn reject with tcp reset")); err != nil {
@@ -69,7 +72,8 @@ func (c *cluster) saysOf(on, node, pattern string) {
 	var out []byte
 	c.until("doctor finds a quorum", func() bool {
 		out, _ = exec.Command("ip", "netns", "exec", c.Namespace(on), solevip,
-			"doctor", "-c", c.ConfigFile(), "--node", on, "--run-dir", c.RunDir(on), "--state-dir", c.t.TempDir()).CombinedOutput()
+			"doctor", "--all", "-c", c.ConfigFile(), "--node", on,
+			"--run-dir", c.RunDir(on), "--state-dir", c.t.TempDir()).CombinedOutput()
 		return !strings.Contains(string(out), "has no quorum")
 	})
 	lines := regexp.MustCompile(`(?m)^\w+ +(\w+ `+node+`|firewall) .*`).FindAllString(string(out), -1)

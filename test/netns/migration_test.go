@@ -131,7 +131,8 @@ func (p *pair) examine(node, peer string) {
 	p.t.Helper()
 	in := []string{"netns", "exec", p.name + node}
 	p.run("ip", append(in, p.verb("check", node)...)...)
-	out, _ := exec.Command("ip", append(in, p.verb("doctor", node)...)...).CombinedOutput() // a namespace has other faults
+	doctor := append(p.verb("doctor", node), "--all")
+	out, _ := exec.Command("ip", append(in, doctor...)...).CombinedOutput() // a namespace has other faults
 	if !regexp.MustCompile(`(?m)^ok +adverts ` + peer).Match(out) {
 		p.t.Errorf("doctor on %s:\n%s", node, out)
 	}

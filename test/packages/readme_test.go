@@ -40,7 +40,7 @@ func TestFromNothingToAProtectedAddress(t *testing.T) {
 	s.upgrade(holder)
 
 	s.run("test ! -e " + holder + ".off; ip link set " + holder + " nomaster")
-	s.eventually("ssh root@arb solevip history | grep '" + holder + " stopped responding (power-off-verified)'")
+	s.eventually("ssh root@arb solevip history | grep '" + holder + " stopped responding (confirmed powered off)'")
 	s.eventually("test -e " + holder + ".off; ping -c 1 10.0.0.100")
 	s.eventually("ssh root@arb solevip status | grep '^warning: " + holder + " was fenced'")
 

@@ -70,7 +70,8 @@ func (s *site) expectSandboxedArbiter() {
 	uid := s.run("arb", "id -u solevip-arbiter")
 	s.expectProcess("arb", "Uid:"+strings.Repeat(" "+uid, 4), "CapPrm: 0000000000000000", "CapBnd: 0000000000000000", "NoNewPrivs: 1", "Seccomp: 2")
 	s.await("doctor approves of the unit", func() error {
-		return s.onAll([]string{"arb"}, "solevip doctor >/run/findings || { cat /run/findings; false; }; grep 'solevip-arbiter.service is set up correctly' /run/findings")
+		return s.onAll([]string{"arb"}, "solevip doctor --all >/run/findings || { cat /run/findings; false; }; "+
+			"grep 'solevip-arbiter.service is set up correctly' /run/findings")
 	})
 }
 

@@ -77,7 +77,7 @@ func (s *site) serveRepository() {
 
 // updateWarnings returns what doctor says about automatic updates.
 func (s *site) updateWarnings(node string) string {
-	return s.run(node, "solevip doctor 2>&1 | sed -n '/automatic updates/p'")
+	return s.run(node, "solevip doctor --all 2>&1 | sed -n '/automatic updates/p'")
 }
 
 func (s *site) compareWithUnattendedUpgrades() {

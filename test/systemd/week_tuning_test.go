@@ -62,7 +62,8 @@ func (w *week) tuneAndHarden() {
 	w.nothingMoves(func() {
 		w.run(before.holder, dba.tune+"\n"+dba.harden)
 		w.awaitDrift(dba.names)
-		said := w.run(before.backup, "solevip status --require-failover; solevip status -o json; solevip db status; solevip doctor")
+		said := w.run(before.backup,
+			"solevip status --require-failover; solevip status -o json; solevip db status; solevip doctor --all")
 		for _, node := range w.replicas(before.holder) {
 			copySettings := manual.Blocks(w.t, "docs/database-operation.md", "Changing a setting", "sh", 2)[0]
 			said += w.run(node, copySettings+" --yes")

@@ -3,15 +3,7 @@ package cli
 import (
 	"io"
 	"os"
-
-	"golang.org/x/term"
 )
-
-// IsTerminal reports whether an input or an output is a terminal.
-func IsTerminal(stream any) bool {
-	f, ok := stream.(interface{ Fd() uintptr })
-	return ok && term.IsTerminal(int(f.Fd()))
-}
 
 // palette has the terminal's colour for each class of answer of the status page. A nil palette
 // leaves text as it is.

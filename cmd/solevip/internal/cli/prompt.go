@@ -13,7 +13,7 @@ import (
 
 // Ask prints a question and returns the operator's answer. It fails at the end of the input.
 func Ask(c *cobra.Command, question string) (string, error) {
-	fmt.Fprint(c.ErrOrStderr(), Fit(c.ErrOrStderr(), question), " ")
+	fmt.Fprint(c.ErrOrStderr(), question, " ")
 	in := bufio.NewReader(c.InOrStdin())
 	c.SetIn(in) // it may have read the next answer, too
 	line, err := Interruptible(c.Context(), func() (string, error) { return in.ReadString('\n') })
@@ -54,6 +54,6 @@ func AskSecret(c *cobra.Command, terminal bool, question string) ([]byte, error)
 	}
 	defer term.Restore(fd, state) // after Ctrl-C the echo is still off
 	defer fmt.Fprintln(c.ErrOrStderr())
-	fmt.Fprint(c.ErrOrStderr(), Fit(c.ErrOrStderr(), question), " ")
+	fmt.Fprint(c.ErrOrStderr(), question, " ")
 	return Interruptible(c.Context(), func() ([]byte, error) { return term.ReadPassword(fd) })
 }

@@ -1,70 +1,127 @@
 package cli
 
 import (
-	"io"
 	"regexp"
 	"strings"
+	"unicode"
 
-	"github.com/spf13/cobra"
-	"golang.org/x/term"
+	"golang.org/x/text/width"
 )
 
-// Fit wraps a text to the width of a terminal. For any other output it changes nothing.
-func Fit(w io.Writer, text string) string {
-	if width := TerminalWidth(w); width > 0 {
-		return wrap(text, width)
-	}
-	return text
+// layout breaks lines between words. With a width of 0 it breaks none.
+type layout struct {
+	width int
+	verbs []string // of solevip
 }
 
-// TerminalWidth is the number of columns of a terminal, and 0 for any other output.
-func TerminalWidth(w io.Writer) int {
-	if f, ok := w.(interface{ Fd() uintptr }); ok {
-		if width, _, err := term.GetSize(int(f.Fd())); err == nil {
-			return width
+const (
+	// keepWhole begins a line that must not be wrapped. Unicode reserves it for a program's own use.
+	keepWhole = "\ufdd0"
+	// hangingIndent is for commands, and for cells that stand below their row.
+	hangingIndent = "    "
+	// narrowestColumn is the least width in which wrapped sentences are still easy to read.
+	narrowestColumn = 32
+)
+
+var (
+	escapeSequence = regexp.MustCompile("\x1b\\[[0-9;]*[A-Za-z]")
+	// bullet is a line's indentation, with the number or sign of a list's item.
+	bullet = regexp.MustCompile(`^ *([0-9]+\. |[!-] )?`)
+	// columnGap ends where a column begins.
+	columnGap = regexp.MustCompile(`\S  +`)
+	// tableRow is an indented line with columns. A command's comment is no column.
+	tableRow = regexp.MustCompile(`^ +\S[^#]*  [^ #]`)
+)
+
+// Columns is the width of a text on a terminal.
+func Columns(text string) int {
+	if strings.Contains(text, "\x1b") {
+		text = escapeSequence.ReplaceAllString(text, "")
+	}
+	n := 0
+	for _, r := range text {
+		switch kind := width.LookupRune(r).Kind(); {
+		case kind == width.EastAsianWide || kind == width.EastAsianFullwidth:
+			n += 2
+		case !unicode.IsControl(r) && !unicode.Is(unicode.Mn, r):
+			n++
 		}
 	}
-	return 0
+	return n
 }
 
-// FitHelp applies [Fit] to the help of a command, and of those below it.
-func FitHelp(root *cobra.Command) {
-	help := root.HelpFunc()
-	root.SetHelpFunc(func(c *cobra.Command, args []string) {
-		out, text := c.OutOrStdout(), new(strings.Builder)
-		c.SetOut(text)
-		help(c, args)
-		c.SetOut(out)
-		_, _ = io.WriteString(out, Fit(out, text.String()))
-	})
-}
+func (l layout) fits(line string) bool { return l.width == 0 || Columns(line) <= l.width }
 
-// tableRow is an indented line with columns. A command's comment is no column.
-var tableRow = regexp.MustCompile(`^ +\S[^#]*  [^ #]`)
-
-// wrap breaks long lines between words, and keeps their indentation. A sentence that goes on in the
-// next line is filled anew. Indented lines other than a table's are commands, which stay whole so
-// that they can be pasted.
-func wrap(text string, width int) string {
-	var out strings.Builder
-	lines := strings.SplitAfter(text, "\n")
+// wrapLines wraps each line of a text by itself.
+func (l layout) wrapLines(text string) string {
+	lines := strings.Split(text, "\n")
 	for i, line := range lines {
-		indent := line[:len(line)-len(strings.TrimLeft(line, " "))]
-		whole, broken := indent != "" && !tableRow.MatchString(line), false
-		for !whole && len(strings.TrimRight(line, "\n")) > width {
-			at := strings.LastIndexByte(line[:width+1], ' ')
-			if at <= len(indent) {
-				break
-			}
-			out.WriteString(strings.TrimRight(line[:at], " ") + "\n")
-			line, broken = indent+strings.TrimLeft(line[at:], " "), true
-		}
-		if broken && indent == "" && i+1 < len(lines) && strings.IndexAny(lines[i+1]+"\n", " \n") > 0 &&
-			!strings.HasSuffix(line, ".\n") {
-			lines[i+1] = strings.TrimSuffix(line, "\n") + " " + lines[i+1]
-		} else {
-			out.WriteString(line)
+		if whole, marked := strings.CutPrefix(line, keepWhole); marked {
+			lines[i] = whole
+		} else if !l.fits(line) {
+			lines[i] = strings.Join(l.breakLine(line, l.continuationColumn(line)), "\n")
 		}
 	}
-	return out.String()
+	return strings.Join(lines, "\n")
+}
+
+// continuationColumn is where a wrapped line goes on: in its last column that has room for sentences,
+// under the text of a list's item, or else a little further in than it began.
+func (l layout) continuationColumn(line string) int {
+	start := bullet.FindString(line)
+	column := len(start)
+	if strings.TrimSpace(start) == "" {
+		column += 2
+	}
+	for _, gap := range columnGap.FindAllStringIndex(line, -1) {
+		if at := Columns(line[:gap[1]]); at <= l.width-narrowestColumn {
+			column = at
+		}
+	}
+	return column
+}
+
+// breakLine breaks a line between phrases, and indents the lines after the first.
+func (l layout) breakLine(line string, indent int) []string {
+	var lines []string
+	current, continuation := "", strings.Repeat(" ", indent)
+	for _, phrase := range l.splitPhrases(line) {
+		bare := strings.TrimLeft(phrase, " ")
+		switch {
+		case current == "" || bare == "" || l.fits(current+phrase):
+			current += phrase
+		case l.fits(continuation + bare):
+			lines, current = append(lines, current), continuation+bare
+		case l.fits(hangingIndent+bare) || !l.fits(bare):
+			lines, current = append(lines, current), continuation[:min(indent, len(hangingIndent))]+bare
+		default:
+			lines, current = append(lines, current), bare
+		}
+	}
+	return append(lines, current)
+}
+
+// fillParagraphs wraps the lines that begin at the margin. The end of a wrapped line joins the next
+// line of its paragraph. Examples are marked to stay whole, and tables are left to
+// [layout.wrapLines].
+func (l layout) fillParagraphs(text string) string {
+	var out []string
+	lines := strings.Split(text, "\n")
+	for i, line := range lines {
+		switch {
+		case l.fits(line) || tableRow.MatchString(line):
+			out = append(out, line)
+		case strings.HasPrefix(line, " "):
+			out = append(out, keepWhole+line)
+		default:
+			broken := l.breakLine(line, 0)
+			last := len(broken) - 1
+			goesOn := i+1 < len(lines) && strings.IndexAny(lines[i+1]+"\n", " \n") > 0
+			if goesOn && last > 0 {
+				broken, lines[i+1] = broken[:last], broken[last]+" "+lines[i+1]
+			}
+			out = append(out, broken...)
+		}
+	}
+	return strings.Join(out, "\n")
 }

@@ -82,10 +82,11 @@ func (s *setup) add(c *cobra.Command, flag string, json bool) (err error) {
 			"nodes": map[string]string{a.Name: a.path()}, "lines": a.lines(), "notes": append([]string{}, a.notes...), "next": a.commands(),
 		})
 	}
-	_, err = fmt.Fprintf(c.OutOrStdout(), "Wrote the directory %s. Add these entries to the existing sections of %s:\n\n%s\n%s"+
+	text := fmt.Sprintf("Wrote the directory %s. Add these entries to the existing sections of %s:\n\n%s\n%s"+
 		"Open the firewalls for %s. Then edit that file, and apply it:\n\n  %s\n",
-		a.path(), filepath.Join(a.dir, configName), a.lines(), cli.Fit(c.OutOrStdout(), strings.Join(append(a.notes, ""), "\n\n")),
+		a.path(), filepath.Join(a.dir, configName), a.lines(), strings.Join(append(a.notes, ""), "\n\n"),
 		a.Name, strings.Join(a.commands(), "\n  "))
+	_, err = fmt.Fprint(c.OutOrStdout(), cli.Fit(c.OutOrStdout(), text))
 	return err
 }
 

@@ -216,7 +216,7 @@ func (q question) ask(c *cobra.Command) error {
 		if err = q.parse(answer); err == nil {
 			return nil
 		}
-		fmt.Fprintln(c.ErrOrStderr(), cli.Fit(c.ErrOrStderr(), "! "+err.Error()))
+		fmt.Fprintln(c.ErrOrStderr(), "! "+err.Error())
 	}
 }
 
