@@ -24,7 +24,9 @@ func unheard(snap *snapshot.Snapshot) (out []api.Problem) {
 		}
 		distant := slices.Contains(g.Config.Async, cl.Self) || slices.Contains(g.Config.Async, holder)
 		for _, r := range g.Routers {
-			if r.State == vrrp.Waiting && !distant {
+			// A dead holder sends no adverts either, and its last renewal counts for a whole ttl.
+			renewedSince := cl.Pulses[holder].At > r.LastAt+r.DownInterval
+			if r.State == vrrp.Waiting && renewedSince && !distant {
 				out = append(out, api.Problem{
 					Code: problem.AdvertsUnheard, Group: g.Name, Node: cl.Self,
 					What:   fmt.Sprintf("group %s: %s renews its lease and keeps the VIP, but its VRRP adverts don't reach %s", g.Name, holder, cl.Self),

@@ -14,6 +14,7 @@ import (
 	"github.com/solevip/solevip/daemon/internal/snapshot/snapshottest"
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/vrrp"
 )
 
 func TestAReasonReachesTheStatus(t *testing.T) {
@@ -122,6 +123,22 @@ func TestAPeerDoesNotAskForAFenceTestThatHasPassed(t *testing.T) {
 		if f := findingsOf(snap, "db2"); len(f.Problems) != want {
 			t.Errorf("with %s recorded: %q", recorded, f.Warnings)
 		}
+	}
+}
+
+func TestADeadHolderIsNotBlamedOnAFirewall(t *testing.T) {
+	snap := snapshottest.New(heldByDB2)
+	g := snap.Groups[0]
+	g.Machine.Group = heldByDB2
+	g.Routers = []snapshot.Router{{State: vrrp.Waiting, LastAt: time.Second, DownInterval: time.Second}}
+	snapshottest.Renew(snap.Cluster, time.Second, "db1", "db2")
+	snapshottest.Renew(snap.Cluster, 2500*time.Millisecond, "db1")
+	if got := unheard(snap); got != nil {
+		t.Errorf("adverts and renewals have ended together: %q", got)
+	}
+	snapshottest.Renew(snap.Cluster, 3*time.Second, "db1", "db2")
+	if got := unheard(snap); len(got) != 1 {
+		t.Errorf("only the adverts are missing: %q", got)
 	}
 }
 
