@@ -12,7 +12,7 @@ import (
 func Comparisons(g api.Group) (lines []string) {
 	for _, n := range g.Database.Nodes {
 		v := n.Verification
-		if v == nil {
+		if v == nil || g.Database.Primary == "" {
 			continue
 		}
 		var parts []string

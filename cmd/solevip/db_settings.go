@@ -3,7 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
-	"os"
+	"io"
 	"time"
 
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/databases"
@@ -20,6 +20,7 @@ type alignment struct {
 	conf                 config.Config
 	group, node, primary string
 	keep                 bool // this server's own values stay
+	talk                 io.Writer
 }
 
 // plan returns the steps that take the writer's settings over, and a note for each difference.
@@ -53,7 +54,7 @@ func (a alignment) plan(ctx context.Context, server database.Installer) (steps [
 			clear(adoption.Manual)
 			err := step.Do(ctx)
 			for name, why := range adoption.Manual {
-				fmt.Fprintf(os.Stderr, "  %s was NOT copied: %s\n", name, why)
+				fmt.Fprintf(a.talk, "  %s was NOT copied: %s\n", name, why)
 			}
 			return err
 		}

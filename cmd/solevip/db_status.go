@@ -96,7 +96,7 @@ func printDatabase(w io.Writer, s api.Status, g api.Group) {
 		printServer(w, s.Node, g, problems)
 	}
 	for _, p := range problems {
-		next := formatAdvice(w, s.Node, p)
+		next := formatTask(w, s.Node, adviceOf(p))
 		if p.What == "" { // the first line has it
 			fmt.Fprintf(w, "  next%s: %s\n", p.Code.Tag(), next)
 			continue

@@ -24,7 +24,7 @@ func TestErrorsComeWithWhatHelps(t *testing.T) {
 		"what explains itself":     {errors.New("no"), ""},
 		"the daemon knows no hint": {&api.Error{What: "no"}, ""},
 	} {
-		if got := adviceFor(tt.err).Advice(); !strings.HasPrefix(got, tt.want) || tt.want == "" && got != "" {
+		if got := hintOf(tt.err).Text; !strings.HasPrefix(got, tt.want) || tt.want == "" && got != "" {
 			t.Errorf("%s: %q, want %q", name, got, tt.want)
 		}
 	}

@@ -34,7 +34,7 @@ func Cluster(s api.Status, command string, told []string, others []NodeState) []
 		}
 	}
 	if s.Version != command {
-		what := fmt.Sprintf("is version %s, and this command %s", s.Version, command)
+		what := fmt.Sprintf("has version %s, but this command has version %s", s.Version, command)
 		out = append(out, fault(Warning, problem.OtherRelease, about, what, problem.ReloadInTurn))
 	}
 	if u := s.Upgrade; u != nil && len(u.WaitsFor) > 0 {

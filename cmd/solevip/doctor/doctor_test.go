@@ -399,7 +399,8 @@ func TestDaemon(t *testing.T) {
 	says(t, Daemon(s, "1", nil), "ok daemon: runs as db1; quorum, Raft leader arb", "ok file: no node is known to run with a different configuration")
 
 	says(t, Daemon(s, "2", nil), "ok daemon: runs as db1...", "ok file...",
-		"warning daemon: is version 1, and this command 2; solevip reload, on one node after the other")
+		"warning daemon: has version 1, but this command has version 2; "+
+			"solevip reload, on one node after the other")
 	s.Certificates = []api.Certificate{{Section: "cluster.tls", Warning: "it ends; renew it"}}
 	says(t, Certificates(s.Certificates), "warning certificate cluster.tls: it ends; renew it")
 	says(t, Certificates([]api.Certificate{{Section: "cluster.tls", Ends: "2028-01-01T00:00:00Z"}}), "ok certificate cluster.tls: is valid until 2028-01-01T00:00:00Z")

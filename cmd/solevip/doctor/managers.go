@@ -46,7 +46,8 @@ func (m Machine) Managers(n Node) []Finding {
 	for _, p := range running {
 		if m.Daemon && p.daemon() && m.LacksRealTime != nil && m.LacksRealTime(p.pid) {
 			out = append(out, fault(Warning, problem.UnitSetting, "priority", "the daemon has no real-time priority: on a busy machine it may renew its lease too late",
-				"give the daemon CAP_SYS_NICE or LimitRTPRIO=10; where a container or the kernel refuses real time all the same, a higher CPUWeight"))
+				"give the daemon CAP_SYS_NICE or LimitRTPRIO=10; "+
+					"if a container or the kernel still refuses real time, raise the unit's CPUWeight"))
 		}
 	}
 	runs := func(name string) bool {

@@ -31,7 +31,7 @@ func (l layout) formatTable(rows [][]string) string {
 		rows = dropEmptyColumns(rows)
 		widths = measureColumns(rows)
 	}
-	inline := l.countInlineColumns(widths)
+	inline := l.countInlineColumns(rows, widths)
 	var out strings.Builder
 	for i, row := range rows {
 		for column, cell := range row[:inline-1] {
@@ -39,8 +39,7 @@ func (l layout) formatTable(rows [][]string) string {
 		}
 		out.WriteString(row[inline-1] + "\n")
 		if i > 0 {
-			indent := strings.TrimSuffix(row[0], strings.TrimLeft(row[0], " ")) + hangingIndent
-			out.WriteString(l.formatNamedCells(indent, rows[0][inline:], row[inline:]))
+			out.WriteString(l.formatNamedCells(indentationOf(row[0])+hangingIndent, rows[0][inline:], row[inline:]))
 		}
 	}
 	return out.String()
@@ -65,16 +64,26 @@ func rowWidth(widths []int) int {
 }
 
 // countInlineColumns is how many columns stand side by side.
-func (l layout) countInlineColumns(widths []int) int {
+func (l layout) countInlineColumns(rows [][]string, widths []int) int {
 	n := len(widths)
-	lastCanWrap := rowWidth(widths)-widths[n-1] <= l.width-narrowestColumn
-	if l.width == 0 || lastCanWrap {
+	if room := l.width - rowWidth(widths) + widths[n-1]; l.width == 0 || room >= measureWrappedLastColumn(rows) {
 		return n
 	}
 	for n > 1 && rowWidth(widths[:n]) > l.width {
 		n--
 	}
 	return n
+}
+
+// measureWrappedLastColumn is the least width to which the last column can be wrapped.
+func measureWrappedLastColumn(rows [][]string) int {
+	least := narrowestColumn
+	for _, row := range rows {
+		for word := range strings.FieldsSeq(row[len(row)-1]) {
+			least = max(least, Columns(word))
+		}
+	}
+	return least
 }
 
 func isEmpty(cell string) bool { return cell == "" || cell == "-" }

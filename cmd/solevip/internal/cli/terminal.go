@@ -83,7 +83,7 @@ func TerminalWidth(w io.Writer) int {
 // a line of its own, which is never wrapped. The command may be "".
 func WithCommand(w io.Writer, text, command string) string {
 	if _, ok := w.(terminal); ok && command != "" {
-		return text + "\n" + keepWhole + hangingIndent + command
+		return text + "\n" + keepWhole + indentationOf(text) + hangingIndent + command
 	}
 	return strings.TrimRight(text+" "+command, " ")
 }

@@ -4,8 +4,6 @@ import (
 	"regexp"
 	"strings"
 	"unicode"
-
-	"golang.org/x/text/width"
 )
 
 // layout breaks lines between words. With a width of 0 it breaks none.
@@ -33,36 +31,45 @@ var (
 	tableRow = regexp.MustCompile(`^ +\S[^#]*  [^ #]`)
 )
 
-// Columns is the width of a text on a terminal.
+// Columns is the width of a text on a terminal, if no letter is of double width.
 func Columns(text string) int {
 	if strings.Contains(text, "\x1b") {
 		text = escapeSequence.ReplaceAllString(text, "")
 	}
 	n := 0
 	for _, r := range text {
-		switch kind := width.LookupRune(r).Kind(); {
-		case kind == width.EastAsianWide || kind == width.EastAsianFullwidth:
-			n += 2
-		case !unicode.IsControl(r) && !unicode.Is(unicode.Mn, r):
+		if !unicode.IsControl(r) && !unicode.Is(unicode.Mn, r) {
 			n++
 		}
 	}
 	return n
 }
 
+func indentationOf(line string) string { return strings.TrimSuffix(line, strings.TrimLeft(line, " ")) }
+
 func (l layout) fits(line string) bool { return l.width == 0 || Columns(line) <= l.width }
 
 // wrapLines wraps each line of a text by itself.
 func (l layout) wrapLines(text string) string {
-	lines := strings.Split(text, "\n")
+	lines, above := strings.Split(text, "\n"), ""
 	for i, line := range lines {
 		if whole, marked := strings.CutPrefix(line, keepWhole); marked {
-			lines[i] = whole
+			lines[i] = l.alignBelow(above, whole)
 		} else if !l.fits(line) {
 			lines[i] = strings.Join(l.breakLine(line, l.continuationColumn(line)), "\n")
 		}
+		above = line
 	}
 	return strings.Join(lines, "\n")
+}
+
+// alignBelow indents a command as far as the last column of the line above, if it fits there.
+func (l layout) alignBelow(above, command string) string {
+	aligned := strings.Repeat(" ", l.continuationColumn(above)) + strings.TrimLeft(command, " ")
+	if len(aligned) > len(command) && l.fits(aligned) {
+		return aligned
+	}
+	return command
 }
 
 // continuationColumn is where a wrapped line goes on: in its last column that has room for sentences,

@@ -21,7 +21,6 @@ func TestWrapLines(t *testing.T) {
 		"an item goes on under its text": {"  1. one two three four five", "  1. one two three four\n     five"},
 		"a number keeps its unit":        {"it was down for some 1.5 s", "it was down for some\n  1.5 s"},
 		"colours take no room":           {green, green},
-		"wide letters take two columns":  {"データベース 一二三四五六", "データベース\n  一二三四五六"},
 		"a long word has its own line": {
 			"see /a/path/that/is/longer/than/a/line too", "see\n  /a/path/that/is/longer/than/a/line\n  too",
 		},
@@ -91,5 +90,20 @@ func TestTable(t *testing.T) {
 		if got := l.wrapLines(l.formatTable(rows)); got != want {
 			t.Errorf("at %d columns:\n%s", width, got)
 		}
+	}
+}
+
+func TestAWordThatIsTooLongForItsColumnGetsTheColumnsName(t *testing.T) {
+	const uuid = "47a984d3-a0da-f380-9257-1d6b0039dd30"
+	got := layout{width: 52}.formatTable([][]string{{"DEVICE", "IDENTITY"}, {"ipmi 10.77.1.11", uuid}})
+	if want := "DEVICE\nipmi 10.77.1.11\n    identity: " + uuid + "\n"; got != want {
+		t.Errorf("got:\n%s", got)
+	}
+}
+
+func TestACommandStaysInItsColumn(t *testing.T) {
+	got := layout{width: 60}.wrapLines("warning  peer db1  start the daemon:\n" + keepWhole + "    solevip run")
+	if want := "warning  peer db1  start the daemon:\n                   solevip run"; got != want {
+		t.Errorf("got:\n%s", got)
 	}
 }

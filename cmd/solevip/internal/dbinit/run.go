@@ -148,7 +148,7 @@ func (r Runner) watch(interrupt context.Context, label string, s database.Step) 
 
 // brief is the beginning of a step's text. The plan has all of it.
 func brief(text string) string {
-	const most = 72 // bytes
+	const most = 62 // bytes; with the label and the dots, a line has 80
 	if len(text) <= most {
 		return text
 	}
