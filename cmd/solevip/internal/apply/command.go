@@ -22,10 +22,10 @@ import (
 const usage = `apply makes a cluster match the directory that init wrote. Run it on your own machine. It logs in to
 each node by its name, with ssh and your ssh configuration, as root or with sudo.
 
-  solevip apply orders --package solevip_*.deb   # install or upgrade, and start
+  solevip apply orders --package solevip_*.deb   # install or upgrade; start
   solevip apply orders --dry-run                 # show what differs
-  solevip apply orders                           # after you have edited orders/solevip.yaml
-  solevip apply orders --remove db3              # after you have taken db3 out of that file
+  solevip apply orders                           # after editing solevip.yaml
+  solevip apply orders --remove db3              # after taking db3 out of it
 
 It checks the files on every node first. Then it reloads one node at a time, the holder last, and
 waits until the cluster is as healthy as before. If a node gets worse, all nodes get their previous
