@@ -51,10 +51,8 @@ svg() {
 
 mkdir -p "$out"
 pair up --systemd --database postgresql >/dev/null
-for node in db1 db2 arb; do
-	pair exec $node -- sed -i '/^  orders:/a\    database: postgresql' /etc/solevip/solevip.yaml
-	pair exec $node -- solevip reload >/dev/null
-done
+pair exec client -- sed -i '/^  orders:/a\    database: postgresql' /root/orders/solevip.yaml
+pair exec client -- /root/unpacked/usr/sbin/solevip apply /root/orders --user root >/dev/null
 for node in db1 db2; do
 	pair exec $node -- solevip db init orders --yes >/dev/null
 done

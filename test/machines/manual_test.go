@@ -67,7 +67,7 @@ func (c cluster) protectAddress() {
 	c.shAll(nodes, fmt.Sprintf(`cd %s
 		cp solevip writer /usr/sbin
 		cp solevip.service solevip-arbiter.service /lib/systemd/system
-		cp -r store/$(hostname) /etc/solevip
+		cp -rL store/$(hostname) /etc/solevip
 		sed -i '/^metrics:/i ledger: {ttl: 20s}' /etc/solevip/solevip.yaml
 		journalctl --follow --output=short-precise >>$(hostname)/log 2>&1 &
 		[ $(hostname) = arb ] || systemctl enable --now solevip`, guest.Quote(c.Dir)))

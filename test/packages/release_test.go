@@ -97,6 +97,6 @@ func TestTheOtherArchitectureRunsUnderEmulation(t *testing.T) {
 	}
 	shell(t, dir, solevip+`init --cluster orders --members db1=10.0.0.5,db2=10.0.0.6 --arbiters arb=10.0.0.7 \
 		--group orders --vip 10.0.0.100/24 --interface eth0 --protection lease`)
-	t.Log(shell(t, dir, `sed -i "s,/etc/solevip,$PWD/orders/arb," orders/arb/solevip.yaml
+	t.Log(shell(t, dir, `sed -i "s,/etc/solevip,$PWD/orders/arb," orders/solevip.yaml
 		`+solevip+`check -c orders/arb/solevip.yaml --node arb --state-dir "$PWD/state"`))
 }

@@ -31,6 +31,8 @@ func TestFirstStepsCanBeRead(t *testing.T) {
 			t.Errorf("IPMI is not the only fence device in:\n%s", steps.Init)
 		}
 	}
+	manual.HealthCheck(t)
+	manual.README(t).ByHand(t, "db1", "arb")
 }
 
 // TestNothingBeginsWithADownload keeps the repository enough by itself: no release is published.

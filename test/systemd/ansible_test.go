@@ -92,9 +92,9 @@ func TestAnsibleWithThreeMembers(t *testing.T) {
 		s.client = startClient(s.lab, s.engine)
 		before := s.awaitPair()
 
-		s.run(nspawn.Client, "sed -i s/:9420/:9421/ orders/*/solevip.yaml")
+		s.run(nspawn.Client, "sed -i s/:9420/:9421/ orders/solevip.yaml")
 		s.run("db2", "systemd-run --unit=fault --path-property=PathChanged=/etc/solevip/solevip.yaml systemctl stop "+s.engine.unit)
-		s.playbookLeaves([]string{"db1", "db3"}, func() {
+		s.toolLeaves([]string{"db1", "db3"}, func() {
 			s.failingPlaybook("-e solevip_wait=10", "db2", "db2 no longer replicates orders")
 		})
 		s.run("db2", "systemctl stop fault.path; systemctl start "+s.engine.unit)
@@ -142,7 +142,7 @@ func (s *site) repeatPlaybook() {
 func (s *site) deployMistake() {
 	s.offerNextVersion()
 	before := s.footprints()
-	s.run(nspawn.Client, "sed -i 's/vrid:/virid:/' orders/*/solevip.yaml")
+	s.run(nspawn.Client, "sed -i 's/vrid:/virid:/' orders/solevip.yaml")
 	s.failingPlaybook("", "arb", "virid")
 	s.expectUntouched(before, nodes...)
 	s.restoreFolders()
@@ -153,7 +153,7 @@ func (s *site) deployMistake() {
 func (s *site) deployToExposedNode() {
 	const files = "cd /etc/solevip; sha256sum *"
 	before, former := s.footprints(), s.run("arb", files)
-	s.run(nspawn.Client, "sed -i 's/127.0.0.1:9420/127.0.0.1:9421/' orders/*/solevip.yaml; cp -a orders/. good")
+	s.run(nspawn.Client, "sed -i 's/127.0.0.1:9420/127.0.0.1:9421/' orders/solevip.yaml; cp -a orders/. good")
 	s.run("arb", "chmod o+w /var/lib/solevip")
 	s.failingPlaybook("", "arb", `"refused"`)
 	s.run("arb", "chmod o-w /var/lib/solevip; solevip version | grep -F "+nextVersion)
@@ -226,7 +226,7 @@ func (s *site) deployOverEdit() {
 // tryPlaybook adds flags to the manual's command, and looks for secrets in its output.
 func (s *site) tryPlaybook(flags string) (string, error) {
 	s.t.Helper()
-	command := strings.Replace(manual.Blocks(s.t, "docs/install.md", "Ansible", "sh", 1)[0], "db1,db2,arb", strings.Join(s.nodes, ","), 1)
+	command := s.playbookCommand(s.nodes)
 	// A run has no time limit but the test's: on a busy machine it takes many minutes.
 	out, err := s.lab.Run(s.ctx, nspawn.Client, command+" "+flags)
 	for _, secret := range []string{nspawn.BMCPassword, wrongPassword, "PRIVATE KEY"} {

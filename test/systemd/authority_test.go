@@ -1,8 +1,6 @@
 package systemd
 
 import (
-	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -39,19 +37,16 @@ func (s *site) changeToOwnCA() {
 	s.replaceCA()
 }
 
-// copyAndReload deploys the nodes' directories by the manual's "Changing the configuration".
-func (s *site) copyAndReload() {
-	for _, node := range slices.Backward(s.nodes) {
-		s.run(nspawn.Client, fmt.Sprintf("scp orders/%s/* root@%[1]s:/etc/solevip/", node))
-		s.run(node, "solevip check --node "+node+" --run-dir /run/solevip; solevip reload")
-		s.awaitNoProblem()
-	}
+// applyUnnoticed deploys a step, which must leave no problem behind.
+func (s *site) applyUnnoticed() {
+	s.applyDirectory()
+	s.awaitNoProblem()
 }
 
 func (s *site) renewAll() {
 	before := s.presentedCertificate("db1")
 	s.show(s.runbook("Certificates", 2)[0])
-	s.copyAndReload()
+	s.applyUnnoticed()
 	for _, node := range s.nodes {
 		if got := s.presentedCertificate(node); got == before || got != s.run(nspawn.Client, "cat orders/ca/"+node+".crt") {
 			s.t.Errorf("%s doesn't present the renewed certificate", node)
@@ -79,7 +74,7 @@ func (s *site) replaceCA() {
 	want := s.run(nspawn.Client, "cat new-ca/ca.crt")
 	for _, step := range s.runbook("Replacing the CA", 4)[1:] {
 		s.run(nspawn.Client, step)
-		s.copyAndReload()
+		s.applyUnnoticed()
 	}
 	for _, node := range s.nodes {
 		if s.run(node, "cat /etc/solevip/ca.crt") != want {

@@ -40,6 +40,5 @@ func (s *site) startEtcd() manual.Steps {
 	}
 	s.run(nspawn.Client, "cp /mnt/etcd.crt /mnt/client.crt /mnt/client.key .")
 	s.nodes = members
-	return manual.README(s.t, "--arbiters arb=10.0.0.7", flags, "db1 db2 arb", "db1 db2",
-		"ssh root@arb systemctl enable --now solevip-arbiter\n", "")
+	return manual.README(s.t, "--arbiters arb=10.0.0.7", flags)
 }

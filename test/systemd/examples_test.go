@@ -104,8 +104,8 @@ func (s *site) protectDatabase() {
 	}
 }
 
-// firstSteps are those of the fenced pair, or those of docs/install.md for three members, with other flags
-// in place of the database.
+// firstSteps are those of the fenced pair, or of the three database servers, with other flags in
+// place of the database.
 func (s *site) firstSteps(flags string) manual.Steps {
 	if s.lab.ThreeMembers {
 		return manual.ThreeMembers(s.t, databaseFlag, flags)

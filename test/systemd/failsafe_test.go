@@ -25,7 +25,8 @@ func (s *site) installWithSharedArbiter() {
 	s.followREADMEWith(
 		"/usr/sbin/solevip init", "/usr/sbin/solevip init --cluster quorum --arbiters-only --arbiters arb=10.0.0.7\n/usr/sbin/solevip init",
 		"--arbiters arb=10.0.0.7", "--shared-arbiters 10.0.0.7 --shared-ca quorum/ca",
-		"scp orders/", "scp [oq]*/")
+		"/usr/sbin/solevip apply orders",
+		"/usr/sbin/solevip apply quorum --user root --package solevip_*.deb\n/usr/sbin/solevip apply orders")
 }
 
 func (s *site) loseArbiter() {

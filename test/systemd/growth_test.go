@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/solevip/solevip/test/kit/manual"
 	"github.com/solevip/solevip/test/kit/need"
 	"github.com/solevip/solevip/test/kit/nspawn"
 	"github.com/solevip/solevip/test/kit/tier"
@@ -19,23 +20,31 @@ var (
 	grownPair     = layout{members: []string{"db1", "db2", "db3"}, nodes: []string{"db1", "db2", "arb", "db3"}}
 )
 
-// TestAnsibleAddsAndRemovesAMember types the manual's steps while a client writes. The member that
-// is removed is the synchronous standby.
+func TestApplyAddsAndRemovesAMember(t *testing.T) {
+	tier.Long(t)
+	addAndRemoveMember(t, byApply)
+}
+
 func TestAnsibleAddsAndRemovesAMember(t *testing.T) {
 	tier.Long(t)
-	need.Available(t, nspawn.Available(nspawn.Ansible))
+	addAndRemoveMember(t, byPlaybook)
+}
+
+// addAndRemoveMember types the manual's steps while a client writes. The member that is removed is
+// the synchronous standby.
+func addAndRemoveMember(t *testing.T, with tool) {
 	t.Parallel()
 	for _, e := range engines {
 		t.Run(string(e.kind), func(t *testing.T) {
 			need.Available(t, nspawn.Available(e.kind))
 			t.Parallel()
-			s := pairWithSpare.newSite(t, e, nspawn.Ansible)
+			s := pairWithSpare.newSiteFor(t, e, with)
 			for _, step := range []struct {
 				name string
 				do   func(*site)
 			}{
-				{"install", (*site).installPair},
-				{"the playbook's first run", undisturbed((*site).adoptFiles)},
+				{"install", (*site).installPairByHand},
+				{"the first run", undisturbed((*site).adoptFiles)},
 				{"add", undisturbed((*site).addMember)},
 				{"refused removals", undisturbed((*site).refuseRiskyRemovals)},
 				{"the primary stays", (*site).refuseToRemovePrimary},
@@ -63,16 +72,21 @@ func undisturbed(step func(*site)) func(*site) {
 	}
 }
 
-// installPair makes db1 the primary, without the playbook.
-func (s *site) installPair() {
+func (s *site) installPair() { s.pairBy(s.firstSteps(" --database " + string(s.engine.kind))) }
+
+func (s *site) installPairByHand() {
+	s.pairBy(s.firstSteps(" --database "+string(s.engine.kind)).ByHand(s.t, s.nodes...))
+	s.run("db1", "solevip fence test db2")
+	s.run("db2", "solevip fence test db1")
+}
+
+// pairBy makes db1 the primary.
+func (s *site) pairBy(steps manual.Steps) {
 	s.run("db1", s.engine.createShop)
-	steps := s.firstSteps(" --database " + string(s.engine.kind))
 	s.initAndInstall(steps)
 	s.confirm(nspawn.Client, steps.Pair)
 	s.client = startClient(s.lab, s.engine)
 	s.awaitPair()
-	s.run("db1", "solevip fence test db2")
-	s.run("db2", "solevip fence test db1")
 }
 
 // countedSteps returns a section's blocks, each of which must be one command.
@@ -86,11 +100,13 @@ func (s *site) countedSteps(heading string, count int) []string {
 	return steps
 }
 
-// expectFailure runs a playbook's command, which may take longer than other commands.
+// expectFailure runs a tool's command, which may take longer than other commands.
 func (s *site) expectFailure(command, reason string) {
 	s.t.Helper()
 	if out, err := s.lab.Run(s.ctx, nspawn.Client, command); err == nil || !strings.Contains(out, reason) {
 		s.t.Fatalf("want a failure with %q:\n%s", reason, out)
+	} else if s.tool == byApply {
+		s.t.Logf("$ %s\n%s", command, out)
 	}
 }
 
@@ -98,16 +114,21 @@ func (s *site) expectSuccessWith(command, text string) {
 	s.t.Helper()
 	if out, err := s.lab.Run(s.ctx, nspawn.Client, command); err != nil || !strings.Contains(out, text) {
 		s.t.Fatalf("want a success with %q:\n%s", text, out)
+	} else if s.tool == byApply {
+		s.t.Logf("$ %s\n%s", command, out)
 	}
 }
 
 // adoptFiles begins with folders that lack an edit which was made on the nodes.
 func (s *site) adoptFiles() {
 	s.must(s.onAll(s.nodes, "echo '# by hand' >>/etc/solevip/solevip.yaml; solevip reload"))
-	s.expectSuccessWith(s.runbook("Adding and removing nodes", 1)[0], "")
+	command := s.withTool(s.changeCommand(), s.nodes)
+	s.expectFailure(command, s.choose("--move-edits-aside", "solevip_overwrite"))
+	s.run(nspawn.Client, "scp root@db1:/etc/solevip/solevip.yaml orders/")
+	s.expectSuccessWith(command, "")
 }
 
-// testsRefusals limits the playbook's runs that don't depend on the database to one engine.
+// testsRefusals limits the runs that don't depend on the database to one engine.
 func (s *site) testsRefusals() bool { return s.engine.kind == nspawn.PostgreSQL }
 
 // whileCutOff takes the nodes' routes to some addresses away.
@@ -126,8 +147,8 @@ const pasteEntries = `editor() {
 `
 
 func (s *site) addMember() {
-	steps := s.countedSteps("Adding a node", 5)
-	s.run(nspawn.Client, "cp orders/db1/solevip.yaml pair.yaml")
+	steps := s.countedSteps("Adding a node", 4)
+	s.run(nspawn.Client, "cp orders/solevip.yaml pair.yaml")
 	printed := s.run(nspawn.Client, "echo "+nspawn.BMCPassword+" | "+steps[0])
 	s.t.Log(printed)
 	for _, step := range steps[1:] {
@@ -137,22 +158,27 @@ func (s *site) addMember() {
 	}
 	s.must(os.WriteFile(filepath.Join(s.lab.Shared(), "printed"), []byte(printed), 0o644))
 	s.run(nspawn.Client, pasteEntries+steps[1])
-	s.expectFailure(steps[3]+" -e solevip_force=true", "The copies of solevip.yaml in orders differ")
-	s.run(nspawn.Client, steps[2])
+	add := s.withTool(steps[2], grownPair.nodes)
+
+	s.run(nspawn.Client, "mv orders/db1/solevip.yaml link; cp pair.yaml orders/db1/solevip.yaml")
+	s.expectFailure(s.withTool(steps[2]+" --force", grownPair.nodes),
+		s.choose("orders/db1/solevip.yaml differ", "The copies of solevip.yaml in orders differ"))
+	s.run(nspawn.Client, "mv link orders/db1/solevip.yaml")
+	joined := s.choose("db3: waiting until it votes", "WARNING: 4 voters")
 	if s.testsRefusals() {
-		s.run(nspawn.Client, "sed -i s/10.0.0.8/10.0.0.88/ orders/*/solevip.yaml")
-		s.expectFailure(steps[3], "have the address 10.0.0.88")
-		s.run(nspawn.Client, "sed -i s/10.0.0.88/10.0.0.8/ orders/*/solevip.yaml")
-		s.whileCutOff(members, "10.1.0.8", func() { s.expectFailure(steps[3], `"fence", "test", "db3"`) })
-		s.expectSuccessWith(steps[3], "changed: [db3 -> db") // only the fence test is left to do
+		s.run(nspawn.Client, "sed -i s/10.0.0.8/10.0.0.88/ orders/solevip.yaml")
+		s.expectFailure(add, "have the address 10.0.0.88")
+		s.run(nspawn.Client, "sed -i s/10.0.0.88/10.0.0.8/ orders/solevip.yaml")
+		s.whileCutOff(members, "10.1.0.8", func() { s.expectFailure(add, s.choose("fence test db3", `"fence", "test", "db3"`)) })
+		s.expectSuccessWith(add, s.choose("db3: testing its fence", "changed: [db3 -> db")) // only that is left to do
 	} else {
-		s.expectSuccessWith(steps[3], "WARNING: 4 voters")
+		s.expectSuccessWith(add, joined)
 	}
 	s.must(s.onAll(s.nodes, "grep 'by hand' /etc/solevip/solevip.yaml"))
 	s.run("db1", "solevip cluster remove db3") // as if the run had been interrupted before its last step
-	s.expectSuccessWith(steps[3], "WARNING: 4 voters")
+	s.expectSuccessWith(add, joined)
 	s.run("db3", "if ls /etc/systemd/system/*/solevip.conf; then exit 1; fi") // db init has not run
-	s.confirm(nspawn.Client, steps[4])
+	s.confirm(nspawn.Client, steps[3])
 	s.layout = grownPair
 	s.awaitPair()
 	s.expectVoters()
@@ -166,11 +192,11 @@ func (s *site) expectVoters() {
 	}
 }
 
-// removalSteps edits and copies the file, and returns the playbook's command.
+// removalSteps edits the file, and returns the command of apply.
 func (s *site) removalSteps() string {
-	steps := s.countedSteps("Removing a node", 3)
-	s.run(nspawn.Client, "editor() { cp pair.yaml $1; }\n"+steps[0]+"\n"+steps[1])
-	return steps[2]
+	steps := s.countedSteps("Removing a node", 2)
+	s.run(nspawn.Client, "editor() { cp pair.yaml $1; }\n"+steps[0])
+	return steps[1]
 }
 
 // refuseRiskyRemovals expects db3 to be left running each time.
@@ -178,16 +204,19 @@ func (s *site) refuseRiskyRemovals() {
 	if !s.testsRefusals() {
 		return
 	}
-	remove := s.removalSteps()
+	step := s.removalSteps()
+	remove := s.withTool(step, s.nodes)
 	s.run(nspawn.Client, "mkdir old; touch old/solevip_0.1.0_"+runtime.GOARCH+".deb")
-	s.expectFailure(remove+" -e solevip_packages=old", "but the package is 0.1.0")
+	s.expectFailure(remove+s.choose(" --package old/*", " -e solevip_packages=old"),
+		s.choose("can't be installed", "but the package is 0.1.0"))
 
-	s.run(nspawn.Client, "cp -a orders billing; sed -i 's/^  name: orders/  name: billing/' billing/*/solevip.yaml")
-	s.expectFailure(remove+" -e solevip_files=billing -e solevip_force=true", "db3 belongs to the cluster orders, not to billing")
+	s.run(nspawn.Client, "cp -a orders billing; sed -i 's/^  name: orders/  name: billing/' billing/solevip.yaml")
+	s.expectFailure(s.withTool(strings.Replace(step, "orders", "billing", 1)+" --force", s.nodes),
+		s.choose("belongs to the cluster orders, and not to billing", "db3 belongs to the cluster orders, not to billing"))
 
 	s.whileCutOff([]string{"arb"}, "10.0.0.5 10.0.0.6 10.0.0.8", func() {
 		s.await("arb is silent", func() error { return s.onAll(members[:1], "solevip status | grep 'arb is not responding'") })
-		s.expectFailure(remove, "Stopping db3 could cost the quorum")
+		s.expectFailure(remove, s.choose("the cluster can't spare a node", "Stopping db3 could cost the quorum"))
 	})
 	s.await("arb votes again", func() error { // The warning of four voters stays.
 		return s.onAll(s.nodes, `solevip status --require-failover; ! solevip status -o json | grep -e voter-unreachable -e '"silent"'`)
@@ -203,7 +232,7 @@ func (s *site) refuseRiskyRemovals() {
 func (s *site) refuseToRemovePrimary() {
 	s.run("db1", "solevip switchover orders --to db3")
 	before := s.awaitPair()
-	s.expectFailure(s.removalSteps()+" -e solevip_force=true", "db3 is the holder or the primary of orders")
+	s.expectFailure(s.withTool(s.removalSteps()+" --force", s.nodes), "db3 is the holder or the primary of orders")
 	if after := s.awaitPair(); after.primary != "db3" || after.epoch != before.epoch {
 		s.t.Fatalf("the group went from %+v to %+v", before, after)
 	}
@@ -220,7 +249,7 @@ func (s *site) refuseToRemovePrimary() {
 }
 
 func (s *site) removeMember() {
-	s.expectSuccessWith(s.removalSteps(), "")
+	s.expectSuccessWith(s.withTool(s.removalSteps(), s.nodes), "")
 	s.layout = pairWithSpare
 	s.expectVoters()
 	s.reboot("db3")

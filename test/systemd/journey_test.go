@@ -83,10 +83,8 @@ func (s *site) makePair() {
 	s.client = startClient(s.lab, s.engine)
 	steps := manual.Blocks(s.t, "docs/databases.md", pairSection, "sh", 4)
 	line := databaseLine(s.t, s.engine.kind)
-	for _, node := range s.nodes {
-		s.run(node, fmt.Sprintf(`sed -i '/^  orders:/a\%s' /etc/solevip/solevip.yaml`, line))
-		s.run(node, steps[0])
-	}
+	s.run(nspawn.Client, fmt.Sprintf(`sed -i '/^  orders:/a\%s' orders/solevip.yaml`, line))
+	s.show(steps[0])
 	s.confirm("db1", steps[1])
 	s.confirm("db2", steps[2])
 	if p := s.awaitPair(); p.primary != "db1" {
@@ -187,9 +185,8 @@ func (s *site) detach() {
 	for _, node := range s.replicas(s.last.primary) {
 		s.confirm(node, steps[0])
 	}
-	for _, node := range s.nodes {
-		s.run(node, steps[1])
-	}
+	s.show(steps[1])
+	s.must(s.onAll(s.nodes, "! grep '^    database:' /etc/solevip/solevip.yaml"))
 	s.awaitWrites()
 	s.expectOrdinaryServers()
 }

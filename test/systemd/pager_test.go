@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+
+	"github.com/solevip/solevip/test/kit/nspawn"
 )
 
 // installPager records the events that the manual recommends for paging.
@@ -17,10 +19,12 @@ func (w *week) installPager() {
 		w.t.Fatal("docs/monitoring.md names no events for paging")
 	}
 	for _, node := range w.nodes {
-		w.run(node, fmt.Sprintf(`printf '%%s\n' '#!/bin/sh' 'echo "$SOLEVIP_EVENT from $SOLEVIP_NODE: $SOLEVIP_TEXT" >>/mnt/pages' >/usr/local/bin/page
-			chmod 755 /usr/local/bin/page; touch /mnt/pages; chmod 755 /mnt; chmod 666 /mnt/pages
-			echo 'notify: [{script: /usr/local/bin/page, nodes: [%s], %s}]' >>/etc/solevip/solevip.yaml; solevip reload`, strings.Join(w.members, ", "), events[1]))
+		w.run(node, `printf '%s\n' '#!/bin/sh' 'echo "$SOLEVIP_EVENT from $SOLEVIP_NODE: $SOLEVIP_TEXT" >>/mnt/pages' >/usr/local/bin/page
+			chmod 755 /usr/local/bin/page; touch /mnt/pages; chmod 755 /mnt; chmod 666 /mnt/pages`)
 	}
+	w.run(nspawn.Client, fmt.Sprintf("echo 'notify: [{script: /usr/local/bin/page, nodes: [%s], %s}]' >>orders/solevip.yaml",
+		strings.Join(w.members, ", "), events[1]))
+	w.applyDirectory()
 }
 
 // takePages returns a line for each page since the last call. An all-clear wakes nobody.

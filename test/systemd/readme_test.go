@@ -24,8 +24,10 @@ func (s *site) typeREADME() {
 		s.t.Errorf("the BMCs cut the power %d times, want once", cuts)
 	}
 
+	s.addHealthCheck()
+
 	s.run("db1", s.engine.createShop)
-	// Each command gets its own answers, as at a terminal: scp and ssh would swallow those of the next.
+	// Each command gets its own answers, as at a terminal: ssh would swallow those of the next.
 	for command := range strings.Lines(steps.Pair) {
 		s.confirm(nspawn.Client, command)
 	}
@@ -38,9 +40,44 @@ func (s *site) typeREADME() {
 
 func (s *site) protectVIP(steps manual.Steps) {
 	s.initAndInstall(steps)
-	s.await("the few seconds of step 3", func() error { return s.onAll(members, "solevip status --require-failover") })
 	s.expectSuccess(steps.Try)
+	s.must(s.onAll(members, "solevip status --require-failover; ! solevip status | grep fence-device-unverified"))
 	s.run(nspawn.Client, "ping -c 1 "+address)
+}
+
+// startWebServer makes a machine answer on port 80 with its name, also after a reboot.
+const startWebServer = `cat >/usr/local/bin/web.pl <<'END'
+use IO::Socket::INET;
+$SIG{PIPE} = "IGNORE";
+my $server = IO::Socket::INET->new(LocalPort => 80, Listen => 50, ReuseAddr => 1) or die $@;
+while (my $client = $server->accept) { <$client>; print $client "HTTP/1.0 200 OK\r\n\r\n$ARGV[0]" }
+END
+printf '%s\n' '[Service]' 'ExecStart=perl /usr/local/bin/web.pl %H' '[Install]' WantedBy=multi-user.target \
+	>/etc/systemd/system/web.service
+systemctl enable --now web
+curl -sS --retry 60 --retry-delay 1 --retry-connrefused 127.0.0.1`
+
+// addHealthCheck stops the holder's service, which must move the VIP. It begins and ends on db1.
+func (s *site) addHealthCheck() {
+	s.must(s.onAll(members, startWebServer))
+	withAddressUp(func(s *site) { s.show(manual.HealthCheck(s.t)) })(s)
+	s.must(s.frontAnswers("db1"))
+	cuts := s.powerCuts()
+
+	s.run("db1", "systemctl stop web")
+	s.await("db2 answers on the VIP", func() error { return s.frontAnswers("db2") })
+	s.run("db1", "test -z \"$(ip -o address show to "+address+")\"; systemctl start web")
+	s.moveBackToDB1()
+	s.must(s.frontAnswers("db1"))
+	if s.powerCuts() != cuts {
+		s.t.Error("the failed check has cut the power")
+	}
+}
+
+func (s *site) moveBackToDB1() {
+	s.await("db1 can take over", func() error { return s.onAll(members, "solevip status | grep '^✓.*db1 can take over'") })
+	s.run(nspawn.Client, manual.Switchover(s.t))
+	s.run("db1", "ip address | grep -F "+address+"/")
 }
 
 var duration = regexp.MustCompile(`[\d.]+ m?s\b`)
@@ -64,9 +101,7 @@ func (s *site) failOverByFence() {
 	s.run(nspawn.Client, "ping -c 1 "+address)
 
 	s.must(s.lab.Plug("db1"))
-	s.await("db1 has rejoined", func() error { return s.onAll(members, "solevip status | grep '^✓.*db1 can take over'") })
-	s.run(nspawn.Client, manual.Switchover(s.t))
-	s.run("db1", "ip address | grep -F "+address+"/")
+	s.moveBackToDB1()
 }
 
 // TestREADMEVariations uses each of the lines that the README offers in place of IPMI and the arbiter.
@@ -123,7 +158,7 @@ func (s *site) expectNoGo() {
 
 func (s *site) initAndInstall(steps manual.Steps) {
 	s.initBesidePackage(steps)
-	s.run(nspawn.Client, steps.Install)
+	s.show(steps.Install)
 }
 
 // initBesidePackage begins in a clone, with the package under the name that "make packages" gives it.

@@ -120,23 +120,23 @@ func (s *site) loseMachine(node string) {
 // replaceMember follows the manual after the loss of the standby's machine. It passes the manual's
 // commands for the installation to install.
 func (s *site) replaceMember(install func(commands string)) {
-	steps, before := s.runbook("Replace a machine", 6), s.awaitPair()
+	steps, before := s.runbook("Replace a machine", 5), s.awaitPair()
 	s.loseMachine("db2")
 	s.awaitWrites()
 	s.show(steps[0])
 	install(steps[1])
+	s.expectVoters()
 	s.show(steps[2])
-	s.show(steps[3])
-	s.confirm(nspawn.Client, steps[4])
-	s.repeat(steps[5])
+	s.confirm(nspawn.Client, steps[3])
+	s.repeat(steps[4])
 	s.expectPair(before)
 }
 
 func (s *site) replaceArbiter() {
-	steps, before := s.runbook("Replace an arbiter", 3), s.awaitPair()
+	steps, before := s.runbook("Replace an arbiter", 2), s.awaitPair()
 	s.loseMachine("arb")
 	s.show(steps[0])
-	s.show(steps[1])
-	s.repeat(steps[2])
+	s.expectVoters()
+	s.repeat(steps[1])
 	s.expectPair(before)
 }

@@ -55,6 +55,7 @@ type site struct {
 	ctx    context.Context
 	lab    *nspawn.Lab
 	engine engine
+	tool   tool
 	client *client // nil until the application has a table
 	last   pair    // the roles before the servers were detached
 

@@ -60,7 +60,7 @@ func TestAnsibleWithoutAPowerDevice(t *testing.T) {
 		s.confirm(nspawn.Client, steps.Pair)
 		s.client = startClient(s.lab, s.engine)
 		before := s.awaitPair()
-		s.run(nspawn.Client, "sed -i s/:9420/:9421/ orders/*/solevip.yaml")
+		s.run(nspawn.Client, "sed -i s/:9420/:9421/ orders/solevip.yaml")
 		s.playbook("")
 		s.must(s.onAll(s.nodes, "grep :9421 /etc/solevip/solevip.yaml"))
 		if after := s.awaitPair(); after.epoch != before.epoch {

@@ -43,10 +43,20 @@ func newRelease(r published.Release) release {
 	return release{r, sync.OnceValues(r.Deb)}
 }
 
-// TestAnsibleUpgradesAPair begins with a database pair that a published release has set up. A client
-// writes throughout. A cluster that is older than 0.5.0 must be stopped, and is upgraded by hand.
+func TestApplyUpgradesAPair(t *testing.T) {
+	tier.Long(t)
+	upgradePair(t, byApply)
+}
+
 func TestAnsibleUpgradesAPair(t *testing.T) {
 	tier.Long(t)
+	upgradePair(t, byPlaybook)
+}
+
+// upgradePair begins with a database pair that a published release has set up. A client writes
+// throughout. A cluster that is older than 0.5.0 must be stopped, and the playbook's user then
+// upgrades it by hand.
+func upgradePair(t *testing.T, with tool) {
 	t.Parallel()
 	for _, e := range engines {
 		for name, play := range map[string]func(*site){
@@ -68,10 +78,9 @@ func TestAnsibleUpgradesAPair(t *testing.T) {
 		} {
 			t.Run(string(e.kind)+"/"+name, func(t *testing.T) {
 				need.Available(t, nspawn.Available(e.kind))
-				need.Available(t, nspawn.Available(nspawn.Ansible))
 				release020.Need(t)
 				t.Parallel()
-				s, began := newSite(t, e, nspawn.Ansible), time.Now()
+				s, began := pairAndArbiter.newSiteFor(t, e, with), time.Now()
 				defer func() {
 					if t.Failed() {
 						s.report(began)
@@ -97,6 +106,9 @@ func (s *site) stopAndUpgrade(from release) {
 	s.run(nspawn.Client, "cp solevip_*.deb /mnt/new.deb")
 	old := s.statusAt(before.primary).Version
 	s.must(s.onAll(nodes, "{ "+install+" 2>&1 || true; } | grep 'not installed, because the running daemon'"))
+	if s.tool == byApply {
+		s.expectFailure(s.upgradeCommand(), "the running daemon")
+	}
 	// dpkg then calls the old package's script, which reloads its daemon. That must move nothing.
 	s.expectPair(before)
 	for _, node := range nodes {
@@ -108,8 +120,12 @@ func (s *site) stopAndUpgrade(from release) {
 	for _, node := range []string{before.standby, before.primary, "arb"} {
 		s.run(node, "systemctl stop solevip")
 	}
-	s.must(s.onAll(nodes, install))
-	s.must(s.onAll(nodes, "systemctl start --no-block solevip"))
+	if s.tool == byApply {
+		s.deploy(s.upgradeCommand() + " --force")
+	} else {
+		s.must(s.onAll(nodes, install))
+		s.must(s.onAll(nodes, "systemctl start --no-block solevip"))
+	}
 	s.awaitWrites()
 	s.expectUpgraded(s.awaitPair()) // the standby may have started first, and is then the primary
 }
@@ -131,7 +147,7 @@ func (s *site) upgradeAndOperate() {
 		{"commands of the status", s.runCommandsAfterUpgrade},
 		{"failover", func() { s.cutPrimary(); s.switchOver(); s.expectSafeSettings(); s.expectVerified() }},
 		{"certificates", func() { withAddressUp((*site).renewCertificates)(s) }},
-		{"new machine", func() { s.replaceByPlaybook(); s.switchOver() }},
+		{"new machine", func() { s.replaceByTool(); s.switchOver() }},
 	} {
 		if !t.Run(step.name, func(t *testing.T) { s.play(t, func(*site) { w.do(step.do) }) }) {
 			return
@@ -207,13 +223,14 @@ func (s *site) share(r release) {
 }
 
 // pairOfRelease sets a pair up by hand, with db1 as the primary. Then it gives the administrator's
-// machine the package under test, which has the playbook.
+// machine the package under test, which has apply and the playbook.
 func (s *site) pairOfRelease(r release) {
 	s.run(nspawn.Client, "cp /mnt/solevip_test.deb /tmp/new.deb")
 	s.share(r)
-	steps := manual.FencedPair(s.t, databaseFlag, " --database "+string(s.engine.kind))
+	steps := manual.FencedPair(s.t, databaseFlag, " --database "+string(s.engine.kind)).ByHand(s.t, nodes...)
 	if r.Release == published.V020 { // It has neither that flag nor a unit for arbiters.
-		steps = manual.FencedPair(s.t, databaseFlag, "", "solevip-arbiter", "solevip")
+		steps.Init = manual.FencedPair(s.t, databaseFlag, "").Init
+		steps.Install = strings.ReplaceAll(steps.Install, "solevip-arbiter", "solevip")
 		steps.Init += fmt.Sprintf("\nsed -i '/^  orders:/a\\%s' orders/*/solevip.yaml", databaseLine(s.t, s.engine.kind))
 	}
 	s.run("db1", s.engine.createShop)
@@ -235,7 +252,7 @@ func (s *site) pairOfRelease(r release) {
 }
 
 // beforeInstall has apt run commands on a node just before it installs a package. At that moment the
-// playbook has finished with the earlier nodes, and has found the cluster healthy.
+// tool has finished with the earlier nodes, and has found the cluster healthy.
 func (s *site) beforeInstall(node, commands string) {
 	s.must(os.WriteFile(filepath.Join(s.lab.Shared(), node+".sh"), []byte(commands), 0o644))
 	s.run(node, fmt.Sprintf(`echo 'DPkg::Pre-Invoke {"sh /mnt/%s.sh || true";};' >/etc/apt/apt.conf.d/test`, node))
@@ -249,7 +266,7 @@ func (s *site) upgradeInOneRun() {
 			ssh -n $node "solevip status -o json >/mnt/$(hostname)-$node.json; solevip version; solevip status; solevip db status"
 		done >/mnt/$(hostname).txt 2>&1`)
 	}
-	s.playbook("")
+	s.deploy(s.upgradeCommand())
 	version := s.run(nspawn.Client, "dpkg-deb --field solevip_*.deb Version")
 	for member, upgraded := range map[string][]string{"db2": {"arb"}, "db1": {"arb", "db2"}} {
 		s.t.Logf("before the upgrade of %s:\n%s", member, s.run(member, "rm /etc/apt/apt.conf.d/test; cat /mnt/"+member+".txt"))
@@ -320,7 +337,13 @@ func (s *site) problems() map[string]string {
 
 // upgradeWithBrokenStandby has the standby's server fail before the upgrade, and during it.
 func (s *site) upgradeWithBrokenStandby() {
-	const refusal = "orders can't fail over"
+	refuses := func(node, wait, byApplySays, byPlaybookSays string) {
+		if s.tool == byApply {
+			s.expectFailure(s.upgradeCommand(), byApplySays)
+		} else {
+			s.failingPlaybook("-e solevip_wait="+wait, node, byPlaybookSays+": orders can't fail over")
+		}
+	}
 	before := s.awaitPair()
 	dropIn := "/etc/systemd/system/" + s.engine.unit + ".d/zz-broken.conf"
 	fail := fmt.Sprintf(`printf '[Service]\nExecStartPre=/bin/false\n' >%s; systemctl daemon-reload; systemctl kill --signal=KILL %s || true`, dropIn, s.engine.unit)
@@ -330,19 +353,19 @@ func (s *site) upgradeWithBrokenStandby() {
 	}
 	s.run("db2", fail)
 	s.await("the primary has no standby", func() error { return s.onAll(nodes, `! solevip status -o json | grep '"partner":'`) })
-	s.playbookLeaves(nodes, func() { s.failingPlaybook("-e solevip_wait=2", "arb", "This node was not changed: "+refusal) })
+	s.toolLeaves(nodes, func() { refuses("arb", "2", "the cluster can't spare a node", "This node was not changed") })
 	repair()
 
 	s.beforeInstall("db2", fail)
-	s.playbookLeaves([]string{"db1"}, func() { s.failingPlaybook("-e solevip_wait=30", "db2", "This node was changed, and now: "+refusal) })
+	s.toolLeaves([]string{"db1"}, func() { refuses("db2", "30", "db2 has the new package, but", "This node was changed, and now") })
 	repair()
 
-	s.playbook("")
+	s.deploy(s.upgradeCommand())
 	s.expectUpgraded(before)
 }
 
-// playbookLeaves checks that a run neither installs the package on these nodes nor reloads them.
-func (s *site) playbookLeaves(untouched []string, run func()) {
+// toolLeaves checks that a run neither installs the package on these nodes nor reloads them.
+func (s *site) toolLeaves(untouched []string, run func()) {
 	state := func() (all []string) {
 		for _, node := range untouched {
 			all = append(all, s.run(node, "solevip version"), s.statusAt(node).Configuration.Since)
@@ -367,7 +390,11 @@ func (s *site) renewCertificates() {
 			s.t.Fatalf("the certificate of %s has not changed", node)
 		}
 	}
-	s.playbook("--diff")
+	if s.tool == byApply {
+		s.applyDirectory()
+	} else {
+		s.playbook("--diff")
+	}
 	for _, node := range nodes {
 		if s.presentedCertificate(node) != renewed(node) {
 			s.t.Errorf("%s doesn't present the renewed certificate", node)
@@ -391,7 +418,13 @@ func (s *site) presentedCertificate(node string) string {
 	return strings.TrimSpace(string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: conn.ConnectionState().PeerCertificates[0].Raw})))
 }
 
-func (s *site) replaceByPlaybook() {
-	s.replaceMember(func(string) { s.playbook("--limit db2 -e solevip_force=true") })
+func (s *site) replaceByTool() {
+	s.replaceMember(func(command string) {
+		if s.tool == byApply {
+			s.show(command)
+		} else {
+			s.playbook("--limit db2 -e solevip_force=true")
+		}
+	})
 	s.await("a failover is possible", func() error { return s.onAll(nodes, "solevip status --require-failover") })
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Examples is the page that sets up two database clusters.
+// Examples is the page that sets up database clusters.
 const Examples = "docs/database-examples.md"
 
 // Steps are the blocks of commands that set a cluster up. Init begins in a clone in which
@@ -24,6 +24,12 @@ func README(t *testing.T, changes ...string) Steps {
 		Try:     blocks[2],
 		Pair:    Blocks(t, "README.md", "Add a database", "sh", 1)[0],
 	}.with(t, changes...)
+}
+
+// HealthCheck returns the README's commands that add a check of port 80.
+func HealthCheck(t *testing.T) string {
+	t.Helper()
+	return Blocks(t, "README.md", "Add a health check", "sh", 1)[0]
 }
 
 // Switchover returns the README's command that moves the VIP.
@@ -103,10 +109,28 @@ func (s Steps) with(t *testing.T, changes ...string) Steps {
 	return Steps{Init: change(s.Init), Install: change(s.Install), Pair: change(s.Pair), Try: change(s.Try)}
 }
 
-// UnderLease replaces the BMCs by a lease, and leaves out their tests.
-func (s Steps) UnderLease() Steps {
-	s.Try = regexp.MustCompile(`.* fence test .*\n`).ReplaceAllString(s.Try, "")
-	return s.FencedBy("--protection lease")
+// UnderLease replaces the BMCs by a lease.
+func (s Steps) UnderLease() Steps { return s.FencedBy("--protection lease") }
+
+// ByHand replaces apply by the steps of docs/install.md that do without. The node arb is the arbiter.
+func (s Steps) ByHand(t *testing.T, nodes ...string) Steps {
+	t.Helper()
+	const page = "docs/install.md"
+	copyFiles, start := Quoted(t, page, "scp orders/db1/"), Quoted(t, page, "systemctl enable --now solevip-arbiter")
+	var starts string
+	s.Install = ""
+	for _, node := range nodes {
+		s.Install += strings.ReplaceAll(`scp solevip_*.deb root@db1:/tmp/solevip.deb
+			ssh root@db1 apt-get install -y /tmp/solevip.deb
+			`+copyFiles+"\n", "db1", node)
+		if node == "arb" {
+			starts = "ssh root@arb " + start + "\n" + starts
+		} else {
+			starts += "ssh root@" + node + " " + strings.TrimSuffix(start, "-arbiter") + "\n"
+		}
+	}
+	s.Install += starts
+	return s
 }
 
 // FencedBy replaces the line with the BMCs by other flags.
