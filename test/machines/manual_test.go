@@ -22,7 +22,7 @@ var inLab = strings.NewReplacer(
 
 // recipes are all code blocks of the two examples in docs/services.md.
 type recipes struct {
-	init, reload                                    string
+	init, apply                                     string
 	formatFiles, setUpNFS, folder, mount, moveFiles string
 	formatRedis, setUpRedis, tryRedis               string
 	filesYAML, redisYAML                            string
@@ -35,7 +35,7 @@ func (c cluster) recipes() (r recipes) {
 		}
 	}
 	const nfs, redis = "A protected NFS export", "Redis on a shared disk"
-	read(nfs, "sh", &r.init, &r.formatFiles, &r.setUpNFS, &r.reload, &r.folder, &r.mount, &r.moveFiles)
+	read(nfs, "sh", &r.init, &r.formatFiles, &r.setUpNFS, &r.apply, &r.folder, &r.mount, &r.moveFiles)
 	read(nfs, "yaml", &r.filesYAML)
 	read(redis, "sh", &r.formatRedis, &r.setUpRedis, &r.tryRedis)
 	read(redis, "yaml", &r.redisYAML)
@@ -85,9 +85,14 @@ func (c cluster) expectPriority() {
 	c.sh("arb", daemon+"grep -x 'CapPrm:.0*' /proc/$pid/status; grep -x 0 /sys/fs/cgroup/system.slice/solevip-arbiter.service/memory.swap.max")
 }
 
-// extendFile adds lines to the configuration, and reloads one node after the other.
+// extendFile adds lines to the configuration. These machines have no ssh, so it takes the manual's
+// steps without apply, on one node after the other. TestServices of test/systemd applies services.
 func (c cluster) extendFile(lines string) {
-	check, reload, _ := strings.Cut(c.recipes().reload, "\n")
+	if command := c.recipes().apply; command != "solevip apply store --user root" {
+		c.t.Fatalf("the recipe deploys its file with %q", command)
+	}
+	check := strings.Replace(manual.Quoted(c.t, "docs/operation.md", "solevip check --node NODE --run-dir"), "NODE", "$(hostname)", 1)
+	const reload = "systemctl reload solevip"
 	for _, node := range nodes {
 		c.sh(node, guest.Quote("echo", lines)+" >>/etc/solevip/solevip.yaml")
 		var out string

@@ -63,7 +63,7 @@ func (s *site) followREADME(dist string) {
 	}
 	s.run(fmt.Sprintf(`cp '%s'/solevip_*_%s.deb .; dpkg-deb -x *.deb built`, dist, runtime.GOARCH))
 	s.t.Log(s.run(`printf 'secret-db1\nsecret-db2\n' | built/usr/sbin/` + write))
-	s.run(steps.Install)
+	s.t.Log(s.run(strings.Replace(steps.Install, "/usr/sbin/", "built/usr/sbin/", 1)))
 	for command := range strings.SplitSeq(steps.Try+"\n"+manual.Switchover(s.t), "\n") {
 		s.eventually(command)
 	}
@@ -73,6 +73,7 @@ func (s *site) followREADME(dist string) {
 // program, and the kernel must not report that the address was removed.
 func (s *site) upgrade(node string) {
 	s.eventually("ssh root@" + node + " solevip status >/dev/null")
+	s.run("scp solevip_*.deb root@" + node + ":/tmp/solevip.deb")
 	before := s.status(node)
 	events := s.run(fmt.Sprintf(`nsenter -n -t $(cat %[1]s.pid) ip -o monitor address >events 2>&1 &
 		trap "kill $!" EXIT

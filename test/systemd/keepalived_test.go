@@ -175,9 +175,10 @@ func (r *routers) protectPlainImport(steps []string, protection string) {
 	r.replace(steps, protection)
 }
 
-func (r *routers) awaitProtection(status, protection string) {
+func (r *routers) awaitProtection(apply, protection string) {
 	r.awaitHolders(members...)
-	r.await("the status is good", func() error { return r.onAll([]string{nspawn.Client}, r.inOrder(status, 1)[0]+" --require-failover") })
+	r.await("the status is good", func() error { return r.onAll([]string{r.lb1}, "solevip status --require-failover") })
+	r.show(apply + " >applied; cat applied; grep 'The nodes match' applied; grep '^✓' applied")
 	r.run("db1", `solevip status -o json | grep '"protection": *"`+protection+`"'`)
 	for _, node := range members {
 		if node == r.unitInEtc {

@@ -39,12 +39,13 @@ func (m *migration) blocks(heading string, want int) []string {
 }
 
 // install starts the client, and then solevip with the spare address.
-func (m *migration) install() {
+func (m *migration) install(flags string) {
+	steps := manual.FencedPair(m.t, databaseFlag, " --database "+string(m.engine.kind),
+		"--vip 10.0.0.100/24", "--vip 10.0.0.101/24")
+	steps.Install += flags
 	m.client = startClient(m.lab, m.engine)
 	m.awaitWrites()
-	m.unnoticed(func() {
-		m.initAndInstall(manual.FencedPair(m.t, databaseFlag, " --database "+string(m.engine.kind), "--vip 10.0.0.100/24", "--vip 10.0.0.101/24"))
-	})
+	m.unnoticed(func() { m.initAndInstall(steps) })
 }
 
 // follow types a step. Afterwards the client must write, and only db1 may be writable or have the VIP.
@@ -130,7 +131,7 @@ func TestMigrationFromKeepalived(t *testing.T) {
 			steps := m.blocks("From a keepalived dual-master pair", 9)
 			m.functions = steps[0]
 			m.makeDualMaster(row.settings)
-			m.install()
+			m.install(" --force")
 			m.initRefuses("db1", "", "dual-master")
 			m.followUnnoticed(steps[1])
 			if row.kind == nspawn.MySQL {
@@ -198,7 +199,7 @@ func TestMigrationFromPatroni(t *testing.T) {
 	defer m.reportFailure(time.Now())
 	steps := m.blocks("From Patroni", 7)
 	m.makePatroni()
-	m.install()
+	m.install("")
 	m.initRefuses("db1", "", "managed by Patroni")
 	m.followUnnoticed(steps[0])
 	m.initRefuses("db1", "", "started by Patroni")

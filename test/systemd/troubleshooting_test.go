@@ -79,8 +79,7 @@ func TestRunbooks(t *testing.T) {
 		w.run("db1", w.engine.createShop)
 		w.initAndInstall(manual.FencedPair(t))
 		w.await("the fence devices are verified", func() error {
-			return w.onAll([]string{nspawn.Client}, `ssh root@db1 solevip fence test db2; ssh root@db2 solevip fence test db1
-				! ssh root@db1 solevip status | grep fence-device-unverified`)
+			return w.onAll(members, "! solevip status | grep fence-device-unverified")
 		})
 		w.follow(t, databasePage, mariaDBRunbooks)
 	})
@@ -204,7 +203,6 @@ func (r *reader) otherFile() {
 	r.run("db2", "sed -i 's/priority:/priorty:/' "+configFile+"; if solevip reload; then exit 1; fi")
 	r.symptom("[file-refused]")
 	r.step(nspawn.Client)
-	r.step("db2")
 }
 
 func (r *reader) noDaemon() {
@@ -231,10 +229,13 @@ func (r *reader) noQuorum() {
 }
 
 func (r *reader) wrongBMCPassword() {
-	r.run("db2", "echo outdated >/etc/solevip/db1.pass; solevip reload")
+	// The outdated password is in the directory, too, as after a change on the BMC.
+	r.run(nspawn.Client, `cp orders/db2/db1.pass right.pass; echo outdated >orders/db2/db1.pass
+		scp orders/db2/db1.pass root@db2:/etc/solevip/; ssh root@db2 solevip reload`)
+	r.applyDirectory()
 	r.symptom("[fence-path-broken]")
-	r.run("db2", "echo "+nspawn.BMCPassword+" >/etc/solevip/db1.pass")
-	r.step("db2")
+	r.run(nspawn.Client, "cp right.pass orders/db2/db1.pass")
+	r.step(nspawn.Client)
 }
 
 func (r *reader) forgottenMaintenance() {
@@ -402,7 +403,7 @@ func (r *reader) changedPassword() {
 	r.run("db1", r.engine.sql(`alter user root@localhost identified by "changed"`))
 	r.await("both daemons are refused", func() error { return r.onAll(r.members, "solevip db status | grep database-logins-refused") })
 	r.symptom("[database-logins-refused]")
-	r.must(r.onAll(r.members, "umask 077; echo changed >/etc/solevip/database.password"))
-	r.must(r.onAll(r.nodes, setDatabase("{kind: mariadb, password_file: /etc/solevip/database.password}")))
-	r.step(r.nodes...)
+	r.run(nspawn.Client, `echo changed | tee orders/db1/database.password orders/db2/database.password
+		sed -i 's|^    database:.*|    database: {kind: mariadb, password_file: /etc/solevip/database.password}|' orders/solevip.yaml`)
+	r.step(nspawn.Client)
 }
