@@ -274,7 +274,24 @@ func (r *rollout) testFences(ctx context.Context) error {
 			tested = append(tested, p.Node)
 		}
 	}
+	if len(tested) > 0 {
+		r.awaitFenceResults(ctx, tested)
+	}
 	return nil
+}
+
+// awaitFenceResults keeps the next status from asking for a test that has passed. A node sees the
+// result only with its next renewal.
+func (r *rollout) awaitFenceResults(ctx context.Context, tested []string) {
+	asks := func(p api.Problem) bool {
+		return p.Code == problem.FenceUnverified && p.Device == "" && slices.Contains(tested, p.Node)
+	}
+	_ = r.await(ctx, 2*r.ttl, func() error { // the tests have passed, whatever the statuses say
+		if slices.ContainsFunc(r.statuses(), func(s api.Status) bool { return slices.ContainsFunc(s.Problems, asks) }) {
+			return errors.New("a node still asks for a fence test")
+		}
+		return nil
+	})
 }
 
 // printResult shows the verdicts of a member, which knows more than an arbiter.
