@@ -91,7 +91,8 @@ func (c cluster) extendFile(lines string) {
 	if command := c.recipes().apply; command != "solevip apply store --user root" {
 		c.t.Fatalf("the recipe deploys its file with %q", command)
 	}
-	check := strings.Replace(manual.Quoted(c.t, "docs/operation.md", "solevip check --node NODE --run-dir"), "NODE", "$(hostname)", 1)
+	check := manual.Quoted(c.t, "docs/operation.md", "solevip check --node NODE --run-dir")
+	check = strings.Replace(check, "NODE", "$(hostname)", 1)
 	const reload = "systemctl reload solevip"
 	for _, node := range nodes {
 		c.sh(node, guest.Quote("echo", lines)+" >>/etc/solevip/solevip.yaml")

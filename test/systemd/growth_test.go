@@ -169,7 +169,8 @@ func (s *site) addMember() {
 		s.run(nspawn.Client, "sed -i s/10.0.0.8/10.0.0.88/ orders/solevip.yaml")
 		s.expectFailure(add, "have the address 10.0.0.88")
 		s.run(nspawn.Client, "sed -i s/10.0.0.88/10.0.0.8/ orders/solevip.yaml")
-		s.whileCutOff(members, "10.1.0.8", func() { s.expectFailure(add, s.choose("fence test db3", `"fence", "test", "db3"`)) })
+		failedTest := s.choose("fence test db3", `"fence", "test", "db3"`)
+		s.whileCutOff(members, "10.1.0.8", func() { s.expectFailure(add, failedTest) })
 		s.expectSuccessWith(add, s.choose("db3: testing its fence", "changed: [db3 -> db")) // only that is left to do
 	} else {
 		s.expectSuccessWith(add, joined)
@@ -212,7 +213,8 @@ func (s *site) refuseRiskyRemovals() {
 
 	s.run(nspawn.Client, "cp -a orders billing; sed -i 's/^  name: orders/  name: billing/' billing/solevip.yaml")
 	s.expectFailure(s.withTool(strings.Replace(step, "orders", "billing", 1)+" --force", s.nodes),
-		s.choose("belongs to the cluster orders, and not to billing", "db3 belongs to the cluster orders, not to billing"))
+		s.choose("belongs to the cluster orders, and not to billing",
+			"db3 belongs to the cluster orders, not to billing"))
 
 	s.whileCutOff([]string{"arb"}, "10.0.0.5 10.0.0.6 10.0.0.8", func() {
 		s.await("arb is silent", func() error { return s.onAll(members[:1], "solevip status | grep 'arb is not responding'") })

@@ -19,11 +19,13 @@ func (w *week) installPager() {
 		w.t.Fatal("docs/monitoring.md names no events for paging")
 	}
 	for _, node := range w.nodes {
-		w.run(node, `printf '%s\n' '#!/bin/sh' 'echo "$SOLEVIP_EVENT from $SOLEVIP_NODE: $SOLEVIP_TEXT" >>/mnt/pages' >/usr/local/bin/page
+		w.run(node, `printf '%s\n' '#!/bin/sh' \
+				'echo "$SOLEVIP_EVENT from $SOLEVIP_NODE: $SOLEVIP_TEXT" >>/mnt/pages' >/usr/local/bin/page
 			chmod 755 /usr/local/bin/page; touch /mnt/pages; chmod 755 /mnt; chmod 666 /mnt/pages`)
 	}
-	w.run(nspawn.Client, fmt.Sprintf("echo 'notify: [{script: /usr/local/bin/page, nodes: [%s], %s}]' >>orders/solevip.yaml",
-		strings.Join(w.members, ", "), events[1]))
+	line := fmt.Sprintf("notify: [{script: /usr/local/bin/page, nodes: [%s], %s}]",
+		strings.Join(w.members, ", "), events[1])
+	w.run(nspawn.Client, "echo '"+line+"' >>orders/solevip.yaml")
 	w.applyDirectory()
 }
 

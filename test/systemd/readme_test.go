@@ -75,7 +75,9 @@ func (s *site) addHealthCheck() {
 }
 
 func (s *site) moveBackToDB1() {
-	s.await("db1 can take over", func() error { return s.onAll(members, "solevip status | grep '^✓.*db1 can take over'") })
+	s.await("db1 can take over", func() error {
+		return s.onAll(members, "solevip status | grep '^✓.*db1 can take over'")
+	})
 	s.run(nspawn.Client, manual.Switchover(s.t))
 	s.run("db1", "ip address | grep -F "+address+"/")
 }

@@ -54,7 +54,8 @@ func (s *site) adoptShop() {
 	g, err := s.groupAt("arb")
 	s.must(err)
 	lifetime := s.run(g.Holder, storeLifetime)
-	const services = `services:\n      - unit: shop-store\n      - addresses\n      - {unit: shop-front, stop_timeout: 10m}`
+	const services = `services:\n      - unit: shop-store\n      - addresses\n` +
+		`      - {unit: shop-front, stop_timeout: 10m}`
 	s.run(nspawn.Client, `sed -i '/^  orders:/a\    `+services+`' orders/solevip.yaml`)
 	s.applyDirectory()
 	if now := s.awaitShop(); now.epoch != g.Epoch || s.run(g.Holder, storeLifetime) != lifetime {

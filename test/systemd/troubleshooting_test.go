@@ -404,6 +404,7 @@ func (r *reader) changedPassword() {
 	r.await("both daemons are refused", func() error { return r.onAll(r.members, "solevip db status | grep database-logins-refused") })
 	r.symptom("[database-logins-refused]")
 	r.run(nspawn.Client, `echo changed | tee orders/db1/database.password orders/db2/database.password
-		sed -i 's|^    database:.*|    database: {kind: mariadb, password_file: /etc/solevip/database.password}|' orders/solevip.yaml`)
+		value='{kind: mariadb, password_file: /etc/solevip/database.password}'
+		sed -i "s|^    database:.*|    database: $value|" orders/solevip.yaml`)
 	r.step(nspawn.Client)
 }

@@ -357,7 +357,9 @@ func (s *site) upgradeWithBrokenStandby() {
 	repair()
 
 	s.beforeInstall("db2", fail)
-	s.toolLeaves([]string{"db1"}, func() { refuses("db2", "30", "db2 has the new package, but", "This node was changed, and now") })
+	s.toolLeaves([]string{"db1"}, func() {
+		refuses("db2", "30", "db2 has the new package, but", "This node was changed, and now")
+	})
 	repair()
 
 	s.deploy(s.upgradeCommand())

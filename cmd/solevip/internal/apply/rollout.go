@@ -287,8 +287,10 @@ func (r *rollout) awaitFenceResults(ctx context.Context, tested []string) {
 		return p.Code == problem.FenceUnverified && p.Device == "" && slices.Contains(tested, p.Node)
 	}
 	_ = r.await(ctx, 2*r.ttl, func() error { // the tests have passed, whatever the statuses say
-		if slices.ContainsFunc(r.statuses(), func(s api.Status) bool { return slices.ContainsFunc(s.Problems, asks) }) {
-			return errors.New("a node still asks for a fence test")
+		for _, s := range r.statuses() {
+			if slices.ContainsFunc(s.Problems, asks) {
+				return errors.New(s.Node + " still asks for a fence test")
+			}
 		}
 		return nil
 	})
