@@ -187,13 +187,13 @@ func (s *site) tryArbitersUsers() {
 	const reader, outsider = "setpriv --reuid nobody --regid nogroup --groups solevip ", "setpriv --reuid nobody --regid nogroup --clear-groups "
 	s.awaitArbiter()
 	s.run("arb", reader+"solevip status; "+reader+"solevip history; solevip history; curl -fsS 127.0.0.1:9420/metrics | grep ^solevip_")
-	s.expectRefusal("arb", reader+"solevip maintenance on --reason probe", "may only read the status")
-	s.expectRefusal("arb", reader+"solevip reload", "may only read the status")
-	s.expectRefusal("arb", reader+"cat /etc/solevip/arb.key", "Permission denied")
-	s.expectRefusal("arb", outsider+"solevip status", "permission denied")
+	s.expectDenial("arb", reader+"solevip maintenance on --reason probe", "may only read the status")
+	s.expectDenial("arb", reader+"solevip reload", "may only read the status")
+	s.expectDenial("arb", reader+"cat /etc/solevip/arb.key", "Permission denied")
+	s.expectDenial("arb", outsider+"solevip status", "permission denied")
 }
 
-func (s *site) expectRefusal(node, commands, cause string) {
+func (s *site) expectDenial(node, commands, cause string) {
 	s.t.Helper()
 	if out, err := s.try(node, commands); err == nil || !strings.Contains(out, cause) {
 		s.t.Errorf("%s# %s: %v, want a failure with %q:\n%s", node, commands, err, cause, out)
@@ -204,7 +204,7 @@ func (s *site) expectRefusal(node, commands, cause string) {
 func (s *site) startMemberAsArbiter() {
 	const member = "echo " + daemonPID + "; stat -c '%n %U:%G %a' /var/lib/solevip /run/solevip /etc/solevip/*.key /etc/solevip/*.pass"
 	before := s.run("db2", member)
-	s.expectRefusal("db2", "systemctl start solevip-arbiter", "failed")
+	s.expectDenial("db2", "systemctl start solevip-arbiter", "failed")
 	s.await("the refusal, without another start", func() error {
 		return s.onAll([]string{"db2"}, `systemctl is-failed solevip-arbiter
 			journalctl -u solevip-arbiter | grep 'db2 is a member in /etc/solevip/solevip.yaml'`)
