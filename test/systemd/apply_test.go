@@ -61,8 +61,8 @@ func (s *site) installWithSudo() {
 		echo 'ops ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/ops`))
 	s.run("db1", `echo 'ops ALL=(ALL) ALL' >/etc/sudoers.d/ops`)
 	const command = "solevip apply orders --user ops"
-	s.expectRefusal("echo wrong | "+command, "sudo on db1")
-	s.expectRefusal(`echo "it's secret" | `+command, "solevip is not installed on")
+	s.expectFailedApply("echo wrong | "+command, "sudo on db1")
+	s.expectFailedApply(`echo "it's secret" | `+command, "solevip is not installed on")
 	s.run(nspawn.Client, `echo "it's secret" | `+command+" --package solevip_*.deb --dry-run")
 	s.must(s.onAll(nodes, "test ! -e /etc/solevip; test ! -e /usr/sbin/solevip; test ! -e /var/cache/solevip-apply"))
 
@@ -82,8 +82,8 @@ func (s *site) installWithSudo() {
 	s.awaitNoProblem()
 }
 
-// expectRefusal wants a failure that has a text, and no secret.
-func (s *site) expectRefusal(command, text string) {
+// expectFailedApply wants a failure that has a text, and no secret.
+func (s *site) expectFailedApply(command, text string) {
 	s.t.Helper()
 	out, err := s.try(nspawn.Client, command)
 	s.t.Logf("$ %s\n%s", command, out)
@@ -139,7 +139,7 @@ func (s *site) applyMistakes() {
 		"sed -i s/:9420/:9421/ orders/db1/solevip.yaml":                    "differ",
 	} {
 		s.run(nspawn.Client, edit)
-		s.leavesAlone(nodes, func() { s.expectRefusal(applyOrders, reason) })
+		s.leavesAlone(nodes, func() { s.expectFailedApply(applyOrders, reason) })
 		s.run(nspawn.Client, "rm -r orders; cp -a good orders")
 	}
 }
@@ -156,7 +156,7 @@ func cutOffByFiles(node string) func(*site) {
 
 func (s *site) expectRollback(worse string) {
 	s.t.Helper()
-	s.expectRefusal(applyOrders, worse+" got worse")
+	s.expectFailedApply(applyOrders, worse+" got worse")
 	s.restoreFolders()
 	s.expectMatch()
 }
@@ -176,7 +176,7 @@ func (s *site) applySlowCheck() {
 
 func (s *site) applyOverEdit() {
 	s.run("arb", "echo '# by hand' >>/etc/solevip/solevip.yaml")
-	s.leavesAlone(nodes, func() { s.expectRefusal(applyOrders+" --force", "-# by hand") })
+	s.leavesAlone(nodes, func() { s.expectFailedApply(applyOrders+" --force", "-# by hand") })
 	s.leavesAlone(members, func() { s.show(applyOrders + " --move-edits-aside") })
 	s.run("arb", "grep 'by hand' /etc/solevip/solevip.yaml.*~; ! grep 'by hand' /etc/solevip/solevip.yaml")
 }
@@ -184,7 +184,7 @@ func (s *site) applyOverEdit() {
 func (s *site) applyToStoppedArbiter() {
 	s.run("arb", "systemctl stop solevip-arbiter")
 	s.leavesAlone(members, func() {
-		s.expectRefusal(applyOrders, "the daemon on arb was stopped")
+		s.expectFailedApply(applyOrders, "the daemon on arb was stopped")
 		s.show(applyOrders + " --force")
 	})
 }
