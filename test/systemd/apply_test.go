@@ -101,7 +101,8 @@ func (s *site) expectFailedApply(command, text string) {
 func (s *site) leavesAlone(untouched []string, do func()) {
 	s.t.Helper()
 	footprint := func(node string) string {
-		return s.statusAt(node).Configuration.Since + s.run(node, `find /etc/solevip /usr/sbin/solevip -printf '%p %C+\n' | sort`)
+		return s.statusAt(node).Configuration.Since +
+			s.run(node, `find /etc/solevip /usr/sbin/solevip -printf '%p %C+\n' | sort`)
 	}
 	before := map[string]string{}
 	for _, node := range untouched {
@@ -168,7 +169,8 @@ func (s *site) applyWrongPassword() {
 
 // applySlowCheck points a working check at a closed port. Its state would turn bad only after minutes.
 func (s *site) applySlowCheck() {
-	s.run(nspawn.Client, `sed -i '/^  orders:/a\    checks: [{name: web, fall: 300, tcp: {address: "127.0.0.1:22"}}]' orders/solevip.yaml`)
+	const check = `checks: [{name: web, fall: 300, tcp: {address: "127.0.0.1:22"}}]`
+	s.run(nspawn.Client, `sed -i '/^  orders:/a\    `+check+`' orders/solevip.yaml`)
 	s.show(applyOrders)
 	s.run(nspawn.Client, "cp -a orders/. good; sed -i s/:22/:81/ orders/solevip.yaml")
 	s.leavesAlone([]string{"db1"}, func() { s.expectRollback("db2") })
@@ -257,7 +259,8 @@ func (s *site) applyWithKills(command string, leastKills int) {
 	for kills := 0; ; kills++ {
 		out := s.run(nspawn.Client, command+` & pid=$!
 			while [ -e /proc/$pid/exe ] && [ ! -e /mnt/kill ]; do sleep 0.05; done
-			if [ -e /mnt/kill ]; then kill -KILL $pid; wait $pid || true; rm /mnt/kill; echo killed; else wait $pid; fi`)
+			if [ -e /mnt/kill ]; then kill -KILL $pid; wait $pid || true; rm /mnt/kill; echo killed
+			else wait $pid; fi`)
 		if !strings.HasSuffix(out, "killed") {
 			s.t.Logf("after %d kills:\n%s", kills, out)
 			if kills < leastKills {

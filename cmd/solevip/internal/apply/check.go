@@ -96,7 +96,8 @@ func checkFiles(ctx context.Context, n *node, staged stagedFiles) (result checkR
 	for _, mistake := range result.Mistakes {
 		lines = append(lines, mistake.String())
 	}
-	return result, hint.With(fmt.Errorf("%s refuses the files:\n%s", n.name, strings.Join(lines, "\n")), "nothing was changed")
+	return result, hint.With(fmt.Errorf("%s refuses the files:\n%s", n.name, strings.Join(lines, "\n")),
+		"nothing was changed")
 }
 
 // checkOutage refuses files that take a group from its holder when no other member could take it.
@@ -108,7 +109,8 @@ func (p *plan) checkOutage() error {
 			switch {
 			case m.Down && stays && !g.MayHold(n.name) && !p.force:
 				return hint.With(fmt.Errorf("no node would hold %s: %s", g.Name, m.Why),
-					"nothing was changed. Add the new member in one run, and take "+n.name+" out in another, or add --force")
+					"nothing was changed. Add the new member in one run, and take "+n.name+
+						" out in another, or add --force")
 			case !m.Group.Up || slices.Contains(change.File.Members(m.Group), n.name):
 			case len(change.File.Members(m.Group)) > 0:
 				p.warn(fmt.Sprintf("%s hands %s over, which interrupts its clients", n.name, m.Group.Name))

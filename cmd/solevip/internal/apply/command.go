@@ -101,9 +101,11 @@ func apply(c *cobra.Command, path string, o options) error {
 		}
 	}
 	if created, err := dir.Link(); err != nil {
-		fmt.Fprintf(c.ErrOrStderr(), "warning: the nodes' directories keep their copies of the configuration: %v\n", err)
+		fmt.Fprintf(c.ErrOrStderr(),
+			"warning: the nodes' directories keep their copies of the configuration: %v\n", err)
 	} else if created {
-		fmt.Fprintf(out, "From now on, edit %s/%s. The nodes' directories link to that file.\n", path, clusterdir.ConfigName)
+		fmt.Fprintf(out, "From now on, edit %s/%s. The nodes' directories link to that file.\n",
+			path, clusterdir.ConfigName)
 	}
 	err = (&rollout{plan: p, out: out}).run(ctx)
 	if ctx.Err() != nil {

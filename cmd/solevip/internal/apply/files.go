@@ -92,7 +92,8 @@ func (all stagedFiles) eachFile(script func(stagedFile) string) string {
 	var b strings.Builder
 	for i, f := range all {
 		fmt.Fprintf(&b, "file=%s temporary=%s new=$scratch/new.%d old=$scratch/old.%[3]d\n%s\n",
-			problem.Command("./"+f.name), problem.Command("./"+path.Dir(f.name)+"/.apply-"+path.Base(f.name)), i, script(f))
+			problem.Command("./"+f.name),
+			problem.Command("./"+path.Dir(f.name)+"/.apply-"+path.Base(f.name)), i, script(f))
 	}
 	return b.String()
 }
@@ -120,7 +121,8 @@ func (all stagedFiles) rename() string {
 // draft makes $scratch/etc a copy of the node's directory with the change.
 func (all stagedFiles) draft() string {
 	return `rm -rf "$scratch/etc"
-		if [ -d ` + perm.ConfigDir + ` ]; then cp -a ` + perm.ConfigDir + `/. "$scratch/etc"; else mkdir -m 0750 "$scratch/etc"; fi
+		if [ -d ` + perm.ConfigDir + ` ]; then cp -a ` + perm.ConfigDir + `/. "$scratch/etc"
+		else mkdir -m 0750 "$scratch/etc"; fi
 		cd "$scratch/etc"
 		` + all.prepare() + all.rename()
 }

@@ -29,7 +29,8 @@ const oddName = "-a 'b'/$(c)"
 // stageChange prepares a change of one file, a new one, and a new program.
 func stageChange(t *testing.T) (staged stagedFiles, run func(script string) string) {
 	n := &node{shell: localShell{t.TempDir(), t.TempDir()}, wanted: map[string]clusterdir.File{
-		"a": {Content: []byte("new\n")}, oddName: {Content: []byte("secret\n")}, "hook": {Content: []byte("hook\n"), Executable: true},
+		"a": {Content: []byte("new\n")}, oddName: {Content: []byte("secret\n")},
+		"hook": {Content: []byte("hook\n"), Executable: true},
 	}}
 	run = func(script string) string {
 		out, err := n.run(t.Context(), script)

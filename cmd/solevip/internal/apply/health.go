@@ -96,7 +96,8 @@ func (h *health) assessLedger(s api.Status, absent []string) {
 		}
 	}
 	for _, p := range s.Problems {
-		if slices.Contains(voterProblems, p.Code) && !slices.Contains(absent, p.Node) && !slices.Contains(absent, p.ReportedBy) {
+		excused := slices.Contains(absent, p.Node) || slices.Contains(absent, p.ReportedBy)
+		if slices.Contains(voterProblems, p.Code) && !excused {
 			h.add(subject{string(p.Code), p.Node, p.Device}, areaQuorum, "%s", p.What)
 		}
 	}
@@ -110,7 +111,8 @@ func (h *health) assessGroup(s api.Status, g api.Group, absent []string) {
 	}
 	down := subject{what: "down", other: g.Name}
 	if isDown := v.State == api.StateDown || !g.Held && v.Cause.Code != problem.VRRPUnknown; isDown && !h.has(down) {
-		h.faults = append(h.faults, fault{down, areaService, v.Text(g.Name, "is"), v.State == api.StateDown && !v.Passing})
+		lasts := v.State == api.StateDown && !v.Passing
+		h.faults = append(h.faults, fault{down, areaService, v.Text(g.Name, "is"), lasts})
 	}
 	if v.State != api.StateReady && !slices.Contains(chosenCauses, v.Cause.Code) {
 		h.add(subject{what: "failover", other: g.Name}, areaFailover, "%s", v.Text(g.Name, "is"))
@@ -119,8 +121,10 @@ func (h *health) assessGroup(s api.Status, g api.Group, absent []string) {
 		return
 	}
 	for _, server := range g.Database.Nodes { // among three members, a verdict hides the loss of one
-		if works := server.State == api.DatabaseRunning || server.State.IsHealthyReplica(); works && !slices.Contains(absent, server.Node) {
-			h.working[subject{"database", server.Node, g.Name}] = "the database server of " + g.Name + " on " + server.Node + " has stopped working"
+		works := server.State == api.DatabaseRunning || server.State.IsHealthyReplica()
+		if works && !slices.Contains(absent, server.Node) {
+			h.working[subject{"database", server.Node, g.Name}] = fmt.Sprintf(
+				"the database server of %s on %s has stopped working", g.Name, server.Node)
 		}
 	}
 }

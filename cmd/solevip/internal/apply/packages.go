@@ -55,11 +55,14 @@ func readPackages(paths []string) (all []packageFile, err error) {
 
 // choosePackage goes by the format, and among several by the architecture in the file's name.
 func choosePackage(offered []packageFile, m machine) (packageFile, bool) {
-	fitting := slices.DeleteFunc(slices.Clone(offered), func(p packageFile) bool { return filepath.Ext(p.name) != m.format })
+	fitting := slices.DeleteFunc(slices.Clone(offered), func(p packageFile) bool {
+		return filepath.Ext(p.name) != m.format
+	})
 	if len(fitting) > 1 {
 		fitting = slices.DeleteFunc(fitting, func(p packageFile) bool {
 			stem := strings.TrimSuffix(p.name, m.format)
-			return !strings.HasSuffix(stem, "."+m.architecture) && !strings.HasSuffix(stem, "_"+debianArchitectures[m.architecture])
+			return !strings.HasSuffix(stem, "."+m.architecture) &&
+				!strings.HasSuffix(stem, "_"+debianArchitectures[m.architecture])
 		})
 	}
 	if len(fitting) != 1 {

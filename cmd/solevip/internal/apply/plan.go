@@ -73,7 +73,7 @@ func (p *plan) add(n *node) error {
 		p.reload = append(p.reload, n)
 	}
 	if p.changesAddress(n) && !p.force && slices.ContainsFunc(p.dir.Config.Groups, isUnprotected) {
-		return hint.With(fmt.Errorf("the address of %s changes, which can put a VIP of protection vrrp on two nodes", n.name),
+		return hint.With(fmt.Errorf("a new address of %s can put a VIP of protection vrrp on two nodes", n.name),
 			`follow "Changing a node's address" in docs/operation.md`)
 	}
 	return nil
@@ -107,7 +107,8 @@ func (p *plan) addRemoval() error {
 	case len(dropped) > 1:
 		return hint.With(fmt.Errorf("%s no longer lists %s", p.dir.Source, strings.Join(dropped, " and ")), oneAtATime)
 	case len(dropped) == 1 && len(p.join) > 0:
-		return hint.With(fmt.Errorf("%s adds %s, and no longer lists %s", p.dir.Source, p.join[0].name, dropped[0]), oneAtATime)
+		return hint.With(fmt.Errorf("%s adds %s, and no longer lists %s", p.dir.Source, p.join[0].name, dropped[0]),
+			oneAtATime)
 	case len(dropped) == 1 && dropped[0] != p.remove:
 		return hint.With(fmt.Errorf("%s no longer lists %s", p.dir.Source, dropped[0]),
 			"to stop that node and its database server for good, add "+problem.Command("--remove", dropped[0]))
@@ -143,7 +144,9 @@ func (p *plan) rank(n *node) int {
 }
 
 func (p *plan) inOrder(nodes []*node) []*node {
-	return slices.SortedStableFunc(slices.Values(nodes), func(a, b *node) int { return cmp.Compare(p.rank(a), p.rank(b)) })
+	return slices.SortedStableFunc(slices.Values(nodes), func(a, b *node) int {
+		return cmp.Compare(p.rank(a), p.rank(b))
+	})
 }
 
 // checkIdentity refuses a machine that is another node, or in another cluster.
@@ -184,9 +187,11 @@ func checkStart(c *cluster, n *node) error {
 	case version == "":
 		return hint.With(fmt.Errorf("solevip is not installed on %s", n.name), "name the .deb or .rpm with --package")
 	case slices.Contains(n.units, "active"):
-		return hint.With(fmt.Errorf("the daemon on %s is running, but not responding", n.name), "see solevip doctor there")
+		return hint.With(fmt.Errorf("the daemon on %s is running, but not responding", n.name),
+			"see solevip doctor there")
 	case renews && !n.hasState:
-		return hint.With(fmt.Errorf("another machine is still running as %s", n.name), "power the old machine off for good first")
+		return hint.With(fmt.Errorf("another machine is still running as %s", n.name),
+			"power the old machine off for good first")
 	case c.force:
 		return nil
 	case n.hasState && !slices.Contains(n.units, "activating") && !slices.Contains(n.units, "failed"):
@@ -195,7 +200,7 @@ func checkStart(c *cluster, n *node) error {
 		return hint.With(fmt.Errorf("keepalived is running on %s, and both could hold a VIP", n.name),
 			"follow the steps in docs/keepalived.md; if keepalived has other VIPs, add --force")
 	case !n.hasState && !slices.Equal(app.NodesOfHost(n.hostname, names), []string{n.name}):
-		return hint.With(fmt.Errorf("the host name of %s is %s, so its daemon would not find its entry", n.name, n.hostname),
+		return hint.With(fmt.Errorf("the host name of %s is %s, which does not fit that name", n.name, n.hostname),
 			"name the nodes as hostname prints it; if the unit sets SOLEVIP_NODE, add --force")
 	case self.Address.IsValid() && len(n.addresses) > 0 && !slices.Contains(n.addresses, self.Address.WithZone("")):
 		return hint.With(fmt.Errorf("%s doesn't have the address %v", n.name, self.Address),

@@ -24,7 +24,9 @@ groups:
 func healthyStatus(name string) *api.Status {
 	return &api.Status{
 		Node: name, Cluster: "orders", Version: "1", Quorum: true, Configuration: api.Configuration{InForce: true},
-		Nodes: []api.Machine{{Name: "db1", Role: "member"}, {Name: "db2", Role: "member"}, {Name: "arb", Role: "arbiter"}},
+		Nodes: []api.Machine{
+			{Name: "db1", Role: "member"}, {Name: "db2", Role: "member"}, {Name: "arb", Role: "arbiter"},
+		},
 		Groups: []api.Group{{
 			Name: "orders", Protection: "lease", Holder: "db1", Held: true, Up: name == "db1",
 			Verdict: api.Verdict{State: api.StateReady},
@@ -89,28 +91,42 @@ func TestPlans(t *testing.T) {
 		"an edit on a node, with force": {func(c *cluster) {
 			c.force, c.find("arb").present[clusterdir.ConfigName] = true, clusterdir.File{Content: []byte("mine")}
 		}, refused},
-		"a file without a record": {func(c *cluster) { editAll(c); delete(c.find("arb").present, recordName) }, refused},
-		"another node's machine":  {func(c *cluster) { c.force, c.find("db2").status.Node = true, "db1" }, refused},
-		"another cluster":         {func(c *cluster) { c.force, c.find("db2").status.Cluster = true, "billing" }, refused},
-		"a new machine":           {func(c *cluster) { replaceMachine(c) }, "start db2"},
+		"a file without a record": {func(c *cluster) {
+			editAll(c)
+			delete(c.find("arb").present, recordName)
+		}, refused},
+		"another node's machine": {func(c *cluster) { c.force, c.find("db2").status.Node = true, "db1" }, refused},
+		"another cluster": {func(c *cluster) {
+			c.force, c.find("db2").status.Cluster = true, "billing"
+		}, refused},
+		"a new machine": {func(c *cluster) { replaceMachine(c) }, "start db2"},
 		"the old machine still runs": {func(c *cluster) {
 			c.force, c.find("db2").status, c.find("db2").hasState = true, nil, false
 		}, refused},
-		"a stopped daemon":      {func(c *cluster) { replaceMachine(c).hasState = true }, refused},
-		"a hanging daemon":      {func(c *cluster) { c.force, replaceMachine(c).units = true, []string{"active"} }, refused},
-		"beside keepalived":     {func(c *cluster) { replaceMachine(c).runsKeepalived = true }, refused},
-		"another host name":     {func(c *cluster) { replaceMachine(c).hostname = "web7" }, refused},
-		"another version":       {func(c *cluster) { replaceMachine(c).installed = "2" }, refused},
-		"no program":            {func(c *cluster) { replaceMachine(c).installed = "" }, refused},
-		"another address":       {func(c *cluster) { replaceMachine(c).addresses = []netip.Addr{netip.IPv6Loopback()} }, refused},
-		"a machine is left out": {func(c *cluster) { editAll(c); replaceMachine(c).unreachable = errors.New("down") }, "reload arb, reload db1"},
+		"a stopped daemon": {func(c *cluster) { replaceMachine(c).hasState = true }, refused},
+		"a hanging daemon": {func(c *cluster) {
+			c.force, replaceMachine(c).units = true, []string{"active"}
+		}, refused},
+		"beside keepalived": {func(c *cluster) { replaceMachine(c).runsKeepalived = true }, refused},
+		"another host name": {func(c *cluster) { replaceMachine(c).hostname = "web7" }, refused},
+		"another version":   {func(c *cluster) { replaceMachine(c).installed = "2" }, refused},
+		"no program":        {func(c *cluster) { replaceMachine(c).installed = "" }, refused},
+		"another address": {func(c *cluster) {
+			replaceMachine(c).addresses = []netip.Addr{netip.IPv6Loopback()}
+		}, refused},
+		"a machine is left out": {func(c *cluster) {
+			editAll(c)
+			replaceMachine(c).unreachable = errors.New("down")
+		}, "reload arb, reload db1"},
 		"a new node comes last": {func(c *cluster) {
 			editAll(c)
 			replaceMachine(c)
 			c.find("db1").status.Nodes = c.find("db1").status.Nodes[:1]
 		}, "reload arb, reload db1, join db2"},
 		"a node is dropped without a word": {func(c *cluster) { c.force, c.nodes = true, c.nodes[:2] }, refused},
-		"a node is removed":                {func(c *cluster) { c.remove, c.leaving, c.nodes = "arb", c.nodes[2], c.nodes[:2] }, "remove arb"},
+		"a node is removed": {func(c *cluster) {
+			c.remove, c.leaving, c.nodes = "arb", c.nodes[2], c.nodes[:2]
+		}, "remove arb"},
 	} {
 		c := healthyCluster(t)
 		row.given(c)

@@ -60,10 +60,12 @@ func findExposed(s api.Status, node string) string {
 			isAsync := func(d api.DatabaseNode) bool { return d.Node == member && d.Async }
 			only := s
 			only.Groups = []api.Group{g}
-			return member != node && member != g.Holder && m.OutOfService == "" && drain.Health(only, member).What == "" &&
+			return member != node && member != g.Holder && m.OutOfService == "" &&
+				drain.Health(only, member).What == "" &&
 				(g.Database == nil || !slices.ContainsFunc(g.Database.Nodes, isAsync))
 		}
-		if slices.Contains(g.Members, node) && g.Reads == "" && !g.Unknown() && s.Quorum && !slices.ContainsFunc(g.Members, canTakeOver) {
+		if slices.Contains(g.Members, node) && g.Reads == "" && !g.Unknown() && s.Quorum &&
+			!slices.ContainsFunc(g.Members, canTakeOver) {
 			return g.Name
 		}
 	}
@@ -126,7 +128,8 @@ func (r *rollout) takeOutOfService(ctx context.Context, via *node, m api.Machine
 			isStandby := g.Database != nil && g.Database.Standby == m.Name
 			if g.Holder == m.Name || g.Suspect == m.Name || isStandby && findExposed(*via.status, m.Name) == "" {
 				return hint.With(fmt.Errorf("%s is out of service, but %s still depends on it", m.Name, g.Name),
-					"see solevip status, and run apply again; to keep the node, run "+problem.Solevip("node", "online", m.Name))
+					"see solevip status, and run apply again; to keep the node, run "+
+						problem.Solevip("node", "online", m.Name))
 			}
 		}
 		return nil

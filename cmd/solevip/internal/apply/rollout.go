@@ -79,9 +79,8 @@ func (r *rollout) inTurn(nodes []*node, change func(*node) error) error {
 // recordUnchanged writes the record on the nodes that have the right files already.
 func (r *rollout) recordUnchanged(ctx context.Context) error {
 	changing := slices.Concat(r.start, r.reload, r.join)
-	return inParallel(filter(r.expected, func(n *node) bool { return !slices.Contains(changing, n) }), func(n *node) error {
-		return r.placeForGood(ctx, n)
-	})
+	unchanged := filter(r.expected, func(n *node) bool { return !slices.Contains(changing, n) })
+	return inParallel(unchanged, func(n *node) error { return r.placeForGood(ctx, n) })
 }
 
 func (r *rollout) placeForGood(ctx context.Context, n *node) (err error) {
@@ -117,7 +116,8 @@ func (r *rollout) startNodes(ctx context.Context, nodes []*node) error {
 		own := func(f fault) bool { return f.what == "daemon" || f.what == "quorum" && len(r.reload) == 0 }
 		if i := slices.IndexFunc(h.faults, own); i >= 0 {
 			return hint.With(errors.New("the daemons are started, but "+h.faults[i].text),
-				"open TCP port "+fmt.Sprint(r.dir.Config.Cluster.Port)+" between the nodes, and see solevip doctor on "+h.faults[i].node)
+				fmt.Sprintf("open TCP port %d between the nodes, and see solevip doctor on %s",
+					r.dir.Config.Cluster.Port, h.faults[i].node))
 		}
 		return nil
 	})
@@ -202,7 +202,8 @@ func requireInForce(n *node) error {
 	case !n.isRunning() || !n.status.Configuration.InForce:
 		return errors.New("the daemon has not taken up the new files")
 	case len(n.status.Configuration.Refused) > 0:
-		return lasting{errors.New("the daemon has gone back to its previous configuration: " + n.status.Configuration.Refused[0])}
+		return lasting{errors.New("the daemon has gone back to its previous configuration: " +
+			n.status.Configuration.Refused[0])}
 	}
 	return nil
 }
@@ -244,7 +245,8 @@ func (r *rollout) finish(ctx context.Context, before health) error {
 		err = r.await(ctx, shortWait+4*r.ttl, func() error {
 			now := r.assess()
 			if worse := now.worseThan(before, r.dir.Config); len(worse) > 0 {
-				return hint.With(errors.New("the nodes match "+r.dir.Path+", but "+describe(worse)), "see solevip status on a node")
+				return hint.With(errors.New("the nodes match "+r.dir.Path+", but "+describe(worse)),
+					"see solevip status on a node")
 			}
 			return nil
 		})
@@ -264,7 +266,8 @@ func (r *rollout) testFences(ctx context.Context) error {
 	for _, s := range r.statuses() {
 		for _, p := range s.Problems {
 			via := r.find(p.RunOn)
-			if p.Code != problem.FenceUnverified || p.Device != "" || slices.Contains(tested, p.Node) || via == nil || !via.isConnected() {
+			if p.Code != problem.FenceUnverified || p.Device != "" || slices.Contains(tested, p.Node) ||
+				via == nil || !via.isConnected() {
 				continue
 			}
 			r.say("%s: testing its fence devices, which cuts no power", p.Node)
@@ -305,8 +308,9 @@ func (r *rollout) printResult() {
 	groups := members[0].status.Groups
 	const most = 10
 	if len(groups) > most {
-		groups = slices.DeleteFunc(slices.Clone(groups), func(g api.Group) bool { return g.Verdict.State == api.StateReady })
-		r.say("✓ %d of %d groups are up, and can fail over", len(members[0].status.Groups)-len(groups), len(members[0].status.Groups))
+		all, isReady := len(groups), func(g api.Group) bool { return g.Verdict.State == api.StateReady }
+		groups = slices.DeleteFunc(slices.Clone(groups), isReady)
+		r.say("%d of %d groups are up, and can fail over", all-len(groups), all)
 	}
 	for _, g := range groups[:min(most, len(groups))] {
 		r.say("%s", g.Headline())

@@ -51,7 +51,8 @@ func TestAReloadIsJudgedByAWholeTTL(t *testing.T) {
 			}
 			r.expected = r.nodes
 			err := r.awaitRecovery(t.Context(), limit, r.assess(), func() error { return nil })
-			if took := time.Since(began); (err == nil) != row.accepted || took > row.within || err == nil && took < ttl {
+			took := time.Since(began)
+			if (err == nil) != row.accepted || took > row.within || err == nil && took < ttl {
 				t.Errorf("%s: after %v the error is %v", name, took, err)
 			}
 		})

@@ -68,7 +68,8 @@ func Read(path string) (d Dir, err error) {
 			return d, err
 		case single:
 			return d, hint.With(fmt.Errorf("%s and %s differ", d.Source, own),
-				"put the right text into "+d.Source+", and delete the copies: rm "+problem.Command(path)+"/*/"+ConfigName)
+				"put the right text into "+d.Source+", and delete the copies: rm "+
+					problem.Command(path)+"/*/"+ConfigName)
 		}
 		conf, err := config.Parse(own, []byte(text), config.Options{})
 		if err != nil {

@@ -21,7 +21,8 @@ groups:
 // withCopies makes a directory that has the configuration only in the nodes' folders, and edits it.
 func withCopies(t *testing.T, edit string) string {
 	dir := t.TempDir()
-	c := exec.Command("sh", "-ec", "mkdir ca db1 db2 arb; tee db1/solevip.yaml db2/solevip.yaml >arb/solevip.yaml\n"+edit)
+	c := exec.Command("sh", "-ec",
+		"mkdir ca db1 db2 arb; tee db1/solevip.yaml db2/solevip.yaml >arb/solevip.yaml\n"+edit)
 	c.Dir, c.Stdin = dir, strings.NewReader(text)
 	if out, err := c.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
@@ -74,7 +75,8 @@ func TestDifferingCopiesAreNeverLost(t *testing.T) {
 		created, err := d.Link()
 		files, _ := d.Files("db2")
 		if created || err != nil || string(files[ConfigName].Content) != text+"# own\n" {
-			t.Errorf("%s: created is %v, the error is %v, and db2 gets %q", edit, created, err, files[ConfigName].Content)
+			t.Errorf("%s: created is %v, the error is %v, and db2 gets %q",
+				edit, created, err, files[ConfigName].Content)
 		}
 	}
 }
@@ -94,7 +96,8 @@ func TestANodeGetsItsFilesButNoAuthoritysKey(t *testing.T) {
 			t.Fatal(err)
 		}
 		files, err := d.Files("db1")
-		if got := slices.Sorted(maps.Keys(files)); (err != nil) != (want == nil) || err == nil && !slices.Equal(got, want) {
+		got := slices.Sorted(maps.Keys(files))
+		if (err != nil) != (want == nil) || err == nil && !slices.Equal(got, want) {
 			t.Errorf("%s: got %v and %v, want %v", edit, got, err, want)
 		}
 	}

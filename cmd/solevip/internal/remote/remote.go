@@ -108,7 +108,8 @@ func (s *Shell) becomeRoot(askPassword func() (string, error)) error {
 			return fmt.Errorf("sudo on %s needs a password: %w", s.host, err)
 		}
 		// printf is built in, so the password is in no list of processes.
-		refusal, err := s.ask(problem.Command("printf", `%s\n`, password) + ` | sudo -k -S -p '' sh -c : 2>&1 || echo '(failed)'`)
+		refusal, err := s.ask(problem.Command("printf", `%s\n`, password) +
+			` | sudo -k -S -p '' sh -c : 2>&1 || echo '(failed)'`)
 		if err != nil {
 			return err
 		}
@@ -143,7 +144,8 @@ func (s *Shell) readReply() (string, error) {
 
 func (s *Shell) explainEnd() error {
 	s.Close()
-	return fmt.Errorf("%w to %s: %s", ErrDisconnected, s.host, cmp.Or(strings.TrimSpace(s.stderr.String()), "it has ended"))
+	why := cmp.Or(strings.TrimSpace(s.stderr.String()), "ssh has ended")
+	return fmt.Errorf("%w to %s: %s", ErrDisconnected, s.host, why)
 }
 
 // Failure is the error of a script that has exited with another code than 0.

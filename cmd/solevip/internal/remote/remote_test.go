@@ -20,7 +20,8 @@ var standIns = map[string]string{
 		[ "$2" = db1 ] || { echo "Could not resolve hostname $2" >&2; exit 255; }
 		printf 'a greeting without a line end'; exec 3<&0; sh -c "$3" <&3 & wait`,
 	"id": "echo 1000",
-	"sudo": `[ "$1" != -n ] && IFS= read -r password && [ "$password" = "it's a \$ecret" ] || { echo Sorry >&2; exit 1; }
+	"sudo": `[ "$1" != -n ] && IFS= read -r password && [ "$password" = "it's a \$ecret" ] ||
+		{ echo Sorry >&2; exit 1; }
 		shift 4; exec "$@"`,
 }
 
@@ -69,7 +70,8 @@ func TestAnyBytesPassInBothDirections(t *testing.T) {
 func TestFailedLoginsSayWhy(t *testing.T) {
 	l := newLogin(t)
 	l.AskPassword = func() (string, error) { return "wrong", nil }
-	if _, err := Open(t.Context(), l); err == nil || errors.Is(err, ErrDisconnected) || !strings.Contains(err.Error(), "Sorry") {
+	_, err := Open(t.Context(), l)
+	if err == nil || errors.Is(err, ErrDisconnected) || !strings.Contains(err.Error(), "Sorry") {
 		t.Errorf("a wrong password gives %v", err)
 	}
 	l.Host = "db9"
@@ -83,14 +85,16 @@ func TestAScriptAndItsUndoOutliveTheConnection(t *testing.T) {
 	t.Setenv("log", filepath.Join(t.TempDir(), "log"))
 	ctx, interrupt := context.WithCancel(t.Context())
 	first := open(t, l)
-	if _, err := first.Run(ctx, `echo 'echo undone >>"$log"' >"$scratch/undo"; mkfifo "$log.begun" "$log.cut"`, nil); err != nil {
+	const prepare = `echo 'echo undone >>"$log"' >"$scratch/undo"; mkfifo "$log.begun" "$log.cut"`
+	if _, err := first.Run(ctx, prepare, nil); err != nil {
 		t.Fatal(err)
 	}
 	go func() {
 		_, _ = os.ReadFile(os.Getenv("log") + ".begun") // waits for the script
 		interrupt()
 	}()
-	if _, err := first.Run(ctx, `: >"$log.begun"; cat "$log.cut"; echo done >>"$log"`, nil); !errors.Is(err, context.Canceled) {
+	const slow = `: >"$log.begun"; cat "$log.cut"; echo done >>"$log"`
+	if _, err := first.Run(ctx, slow, nil); !errors.Is(err, context.Canceled) {
 		t.Fatalf("an interruption gives %v", err)
 	}
 	if err := os.WriteFile(os.Getenv("log")+".cut", nil, 0o600); err != nil {
