@@ -71,18 +71,22 @@ func (c *cluster) close() {
 // earlier apply to end there, so the nodes are read only when all are locked.
 func (c *cluster) survey(ctx context.Context, askPassword func() (string, error)) error {
 	for _, n := range c.withLeaving() {
-		n.shell, n.unreachable = remote.Open(ctx, remote.Login{
+		opened, err := remote.Open(ctx, remote.Login{
 			Host: n.name, User: c.user, AskPassword: askPassword,
 			Scratch: "/var/cache/solevip-apply", Lock: "/run/solevip-apply.lock", // /tmp and /run may forbid programs
 		})
-		switch err := n.unreachable; {
+		switch n.unreachable = err; {
 		case err == nil:
+			n.shell = opened
 		case !errors.Is(err, remote.ErrDisconnected):
 			return err
 		case !c.force && n != c.leaving:
 			return hint.With(err, "make the command \"ssh "+n.name+"\" work, or name another login with --user; "+
 				"to leave out a machine that is down, add --force")
 		}
+	}
+	if len(filter(c.nodes, (*node).isConnected)) == 0 {
+		return c.nodes[0].unreachable
 	}
 	return inParallel(filter(c.withLeaving(), (*node).isConnected), func(n *node) error {
 		if err := n.survey(ctx); err != nil || n == c.leaving {
