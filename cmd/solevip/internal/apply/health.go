@@ -62,10 +62,23 @@ func assess(nodes []*node, absent []string) health {
 		}
 		h.assessLedger(*n.status, absent)
 		for _, g := range n.status.Groups {
-			h.assessGroup(*n.status, g, absent)
+			h.assessGroup(*n.status, g, absent, isGainingDatabase(nodes, g.Name))
 		}
 	}
 	return h
+}
+
+// isGainingDatabase reports whether only some nodes have a group's new database in their files. Those
+// can't tell that it awaits db init before the holder has it too.
+func isGainingDatabase(nodes []*node, group string) bool {
+	var with, without bool
+	for _, n := range filter(nodes, (*node).isRunning) {
+		if i := slices.IndexFunc(n.status.Groups, func(g api.Group) bool { return g.Name == group }); i >= 0 {
+			d := n.status.Groups[i].Database
+			with, without = with || d != nil && d.Primary == "", without || d == nil
+		}
+	}
+	return with && without
 }
 
 func (h *health) add(s subject, a area, format string, args ...any) {
@@ -103,9 +116,12 @@ func (h *health) assessLedger(s api.Status, absent []string) {
 	}
 }
 
-func (h *health) assessGroup(s api.Status, g api.Group, absent []string) {
+func (h *health) assessGroup(s api.Status, g api.Group, absent []string, gainsDatabase bool) {
 	h.groups[g.Name] = true
 	v := g.Verdict
+	if gainsDatabase && g.Database != nil {
+		return // the other nodes still say whether the group is up
+	}
 	if g.Unknown() || v.Cause.Code == problem.NotSetUp || g.Protection != string(config.ProtectVRRP) && !s.Quorum {
 		return
 	}
@@ -114,7 +130,7 @@ func (h *health) assessGroup(s api.Status, g api.Group, absent []string) {
 		lasts := v.State == api.StateDown && !v.Passing
 		h.faults = append(h.faults, fault{down, areaService, v.Text(g.Name, "is"), lasts})
 	}
-	if v.State != api.StateReady && !slices.Contains(chosenCauses, v.Cause.Code) {
+	if v.State != api.StateReady && !gainsDatabase && !slices.Contains(chosenCauses, v.Cause.Code) {
 		h.add(subject{what: "failover", other: g.Name}, areaFailover, "%s", v.Text(g.Name, "is"))
 	}
 	if g.Database == nil {

@@ -34,6 +34,10 @@ func TestAReloadIsJudgedByAWholeTTL(t *testing.T) {
 		"no failover":              {0, never, withVerdict(api.StateNoFailover, problem.CheckFailing), false, never},
 		"only the files differ":    {0, never, withVerdict(api.StateNoFailover, problem.OtherFile), true, never},
 		"an outage is not endured": {0, never, withVerdict(api.StateDown, problem.CheckFailing), false, time.Second},
+		"the holder lacks the new database": {0, never, func(s *api.Status) {
+			withVerdict(api.StateUnknown, problem.DatabaseUnreported)(s)
+			s.Groups[0].Database = &api.Database{}
+		}, true, never},
 		"a new group is not up yet": {0, never, func(s *api.Status) {
 			s.Groups = append(s.Groups, api.Group{Name: "new", Verdict: api.Verdict{State: api.StateDown}})
 		}, true, never},
