@@ -39,6 +39,20 @@ func TestAPrimaryThatRejectsTheLoginIsLeftRunning(t *testing.T) {
 	})
 }
 
+func TestARejectedLoginOnNewDataIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newCluster(t, 5*time.Second, writable, serving)
+		b.standbySays(ready, nil)
+		b.after(1100 * time.Millisecond)
+		rejected := &LoginError{Message: "access denied", NewData: true}
+		b.seeder.becomes(rejected.State(), dbstate.Stop{})
+		want(t, b.after(time.Minute))
+		if !b.told().NewData || !b.warns(problem.LoginsRefused) || rejected.Problem().Verb != "rebuild" {
+			t.Errorf("the facts are %+v, and the problems are %v", b.told(), b.Report().Problems)
+		}
+	})
+}
+
 func TestAHeartbeatThatCannotLogInCausesNoFailover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newCluster(t, 5*time.Second, writable, serving)

@@ -115,6 +115,10 @@ func TestWhyADatabaseTakesNoWrites(t *testing.T) {
 			s.down, s.reloaded, s.Primary.Writable = "db", true, false
 		},
 			problem.ServerClosed, "db1's database server has not been promoted yet", true},
+		"the login fails on a new data directory": {func(s *site) {
+			s.crash(&s.Primary)
+			s.Primary.LockedOut, s.Primary.NewData = true, true
+		}, problem.LoginsRefused, HasNewData, false},
 		"only a service is down":    {func(s *site) { s.down, s.services = "db", true }, "", "", false},
 		"it has closed for a move":  {func(s *site) { s.down, s.Primary.Writable = "db", false }, problem.DatabaseSettling, "", true},
 		"the only copy is off":      {func(s *site) { s.alone(); s.off = []string{"db1"} }, problem.DatabasePrimaryGone, "only db1 has all committed writes, and that node is powered off", false},

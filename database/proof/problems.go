@@ -28,8 +28,9 @@ func (s Side) isRebuilding() bool { return s.Fresh && s.Replication != nil && s.
 func (c Case) serverDown(s Side) problem.Problem {
 	if s.LockedOut {
 		p := s.lockedOut()
-		if s.NewData {
-			p.What, p.Remedy, p.Command = p.What+HasNewData, FixNewData, problem.Solevip("db", "rebuild", c.Name)
+		if s.NewData { // a rebuild gives up data, so it is not offered as the command to paste
+			p.What, p.Command, p.RunOn = p.What+HasNewData, "", ""
+			p.Remedy = FixNewData + " with " + problem.Solevip("db", "rebuild", c.Name) + " on " + s.Node
 		}
 		return p
 	}

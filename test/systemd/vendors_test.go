@@ -62,13 +62,13 @@ func (s *site) expectLateScheduler() {
 		mysql -NB -e 'select * from performance_schema.persisted_variables' | grep -P '^event_scheduler\tON'`))
 }
 
-// awaitProblem waits until a node reports a problem about a member, with that command.
+// awaitProblem waits until a node reports a problem about a member that names a command.
 func (s *site) awaitProblem(at, member string, code problem.Code, command string) {
 	s.t.Helper()
 	s.await(fmt.Sprintf("%s reports %s", at, code), func() error {
 		all := s.statusAt(at).Problems
 		if !slices.ContainsFunc(all, func(p problem.Problem) bool {
-			return p.Code == code && p.Node == member && p.Command == command
+			return p.Code == code && p.Node == member && strings.Contains(p.String(), command)
 		}) {
 			return fmt.Errorf("%+v", all)
 		}
