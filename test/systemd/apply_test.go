@@ -49,6 +49,7 @@ func TestApplyDoesNoHarm(t *testing.T) {
 		{"a check that fails slowly", withAddressUp((*site).applySlowCheck)},
 		{"a file that was edited on a node", withAddressUp((*site).applyOverEdit)},
 		{"a stopped daemon", withAddressUp((*site).applyToStoppedArbiter)},
+		{"another protection and ttl", withAddressUp((*site).applyProtection)},
 		{"a new address", withAddressUp((*site).applyNewAddress)},
 	})
 }
@@ -189,6 +190,15 @@ func (s *site) applyToStoppedArbiter() {
 		s.expectFailedApply(applyOrders, "the daemon on arb was stopped")
 		s.show(applyOrders + " --force")
 	})
+}
+
+// applyProtection goes to a lease without devices, and back to fencing with a longer ttl.
+func (s *site) applyProtection() {
+	s.run(nspawn.Client, `sed -i 's/protection: fence/protection: lease/; /^fencing:/,/^$/d' orders/solevip.yaml`)
+	s.show(applyOrders)
+	s.restoreFolders()
+	s.run(nspawn.Client, `sed -i 's/^  ttl: .*/  ttl: 12s/' orders/solevip.yaml`)
+	s.run(nspawn.Client, applyOrders+" >out || { cat out; false; }; grep -m 1 reloading out | grep db1")
 }
 
 func (s *site) applyNewAddress() {

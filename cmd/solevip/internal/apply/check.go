@@ -43,17 +43,22 @@ func (p *plan) check(ctx context.Context) error {
 				err = hint.With(err, "nothing was changed. Apply the new files without --package first")
 			}
 		}
+		var present checkResult
+		if err == nil && slices.Contains(p.reload, n) && presentConfig(n).Ledger.TTL != p.dir.Config.Ledger.TTL {
+			present, _ = checkFiles(ctx, n, nil) // only the node knows the default; its files may be wrong
+		}
 		mu.Lock()
 		defer mu.Unlock()
+		p.ttl = max(p.ttl, time.Duration(max(present.TTLMS, result.TTLMS))*time.Millisecond)
+		p.ttlGrows = p.ttlGrows || present.OK && present.TTLMS < result.TTLMS
 		p.staged[n], results[n] = staged, result
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	p.ttl = p.dir.Config.Timing.TTL
+	p.ttl = max(p.ttl, p.dir.Config.Timing.TTL)
 	for _, n := range p.nodes {
-		p.ttl = max(p.ttl, time.Duration(results[n].TTLMS)*time.Millisecond)
 		for _, w := range results[n].Warnings {
 			p.warn(w.String())
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/cmd/solevip/internal/cli"
@@ -13,6 +14,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
 	"github.com/solevip/solevip/cmd/solevip/internal/remote"
 	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 // cluster is what the directory asks for, and what the nodes have.
@@ -72,7 +74,7 @@ func (c *cluster) close() {
 func (c *cluster) survey(ctx context.Context, askPassword func() (string, error)) error {
 	for _, n := range c.withLeaving() {
 		opened, err := remote.Open(ctx, remote.Login{
-			Host: n.name, User: c.user, AskPassword: askPassword,
+			Host: n.name, User: c.user, AskPassword: askPassword, Patience: time.Minute,
 			Scratch: "/var/cache/solevip-apply", Lock: "/run/solevip-apply.lock", // /tmp and /run may forbid programs
 		})
 		switch n.unreachable = err; {
@@ -121,6 +123,14 @@ func (c *cluster) withQuorum(excluded ...*node) *node {
 
 func filter(nodes []*node, keep func(*node) bool) []*node {
 	return slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return !keep(n) })
+}
+
+func listNames(nodes []*node) string {
+	var names []string
+	for _, n := range nodes {
+		names = append(names, n.name)
+	}
+	return printable.List(names)
 }
 
 // inParallel returns the first node's error.

@@ -46,7 +46,7 @@ type options struct {
 func NewCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "apply DIR", Short: "install, change or upgrade a cluster from the directory that init wrote", Long: usage,
-		Args:              cli.Exactly("DIR"),
+		Args:              checkArguments,
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs),
 	}
 	var o options
@@ -60,6 +60,14 @@ func NewCommand() *cobra.Command {
 	f.BoolVar(&o.moveEditsAside, "move-edits-aside", false, "keep a file that was edited on a node under another name")
 	c.RunE = func(c *cobra.Command, args []string) error { return apply(c, args[0], o) }
 	return c
+}
+
+func checkArguments(c *cobra.Command, args []string) error {
+	if len(args) > 1 && slices.ContainsFunc(args, isPackage) { // a pattern has matched several files
+		return cli.UsageError(hint.With(errors.New("--package takes one file, but got several"),
+			"name the package of the version that you want, or delete the others"))
+	}
+	return cli.Exactly("DIR")(c, args)
 }
 
 func apply(c *cobra.Command, path string, o options) error {

@@ -118,13 +118,17 @@ func (all stagedFiles) rename() string {
 	return all.eachFile(func(stagedFile) string { return `mv -f "$temporary" "$file"` })
 }
 
+// refuseLinkedFolder keeps a draft from reaching the real files through a link to a directory.
+const refuseLinkedFolder = `case $(realpath -m "${file%/*}")/ in "$(realpath .)"/*) ;;
+	*) echo "a link leads ${file#./} out of the configuration's directory" >&2; exit 1 ;; esac`
+
 // draft makes $scratch/etc a copy of the node's directory with the change.
 func (all stagedFiles) draft() string {
 	return `rm -rf "$scratch/etc"
 		if [ -d ` + perm.ConfigDir + ` ]; then cp -a ` + perm.ConfigDir + `/. "$scratch/etc"
 		else mkdir -m 0750 "$scratch/etc"; fi
 		cd "$scratch/etc"
-		` + all.prepare() + all.rename()
+		` + all.eachFile(func(stagedFile) string { return refuseLinkedFolder }) + all.prepare() + all.rename()
 }
 
 func hasContent(f clusterdir.File) string {

@@ -5,12 +5,14 @@ import (
 	"context"
 	"os"
 	"os/exec"
+	"path"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/solevip/solevip/cmd/solevip/internal/clusterdir"
 	"github.com/solevip/solevip/cmd/solevip/internal/perm"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // localShell runs the scripts on this machine, with a directory of its own in place of /etc/solevip.
@@ -78,5 +80,14 @@ func TestAnEditAfterTheSurveyIsKept(t *testing.T) {
 		if result, got := run(staged.place(time.Time{})), run(listFiles); result != "failed" || got != want {
 			t.Errorf("%s: the script prints %q, and leaves %q", edit, result, got)
 		}
+	}
+}
+
+func TestADraftFollowsNoLinkToRealFiles(t *testing.T) {
+	staged, run := stageChange(t)
+	folder := problem.Command("./" + path.Dir(oddName))
+	run(`mkdir real; ln -s "$PWD/real" ` + folder)
+	if result, got := run(staged.draft()), run("ls -A real"); result != "failed" || got != "" {
+		t.Errorf("the script prints %q, and leaves %q", result, got)
 	}
 }

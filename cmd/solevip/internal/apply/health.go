@@ -17,12 +17,15 @@ const (
 	areaQuorum area = iota
 	areaService
 	areaFailover
+	// areaMember stops no step. It shows that a member gets worse while no failover is possible anyway.
+	areaMember
 )
 
 // subject identifies a fault, whichever node reports it in whichever words.
 type subject struct {
 	what        string
-	node, other string // other is a group, a device or the reporting node
+	node, group string
+	detail      string // a device, a check or the reporting node
 }
 
 // fault is something that is wrong in a node's status.
@@ -30,8 +33,10 @@ type fault struct {
 	subject
 	area area
 	text string
-	// lasting says that a group is down, and nothing is under way to end that.
-	lasting bool
+	// passing says that the cluster is at work to end it.
+	passing bool
+	// outage says that a group is known to be down.
+	outage bool
 }
 
 // voterProblems mean that the ledger lacks a vote, although every node may renew its lease.
@@ -49,12 +54,11 @@ type health struct {
 	// working has the fence paths and database servers that work. One that never did is no fault
 	// here: either it is not set up yet, or a verdict names it.
 	working map[subject]string // with the text of its loss
-	groups  map[string]bool
 }
 
 // assess reads the statuses of the nodes that must be running. It ignores what they say of absent nodes.
 func assess(nodes []*node, absent []string) health {
-	h := health{working: map[subject]string{}, groups: map[string]bool{}}
+	h := health{working: map[subject]string{}}
 	for _, n := range nodes {
 		if !n.isRunning() {
 			h.add(subject{what: "daemon", node: n.name}, areaQuorum, "the daemon on %s is not responding", n.name)
@@ -105,19 +109,19 @@ func (h *health) assessLedger(s api.Status, absent []string) {
 		case !isResponding(m):
 			h.add(subject{what: "lease", node: m.Name}, areaQuorum, "%s is not renewing its lease", m.Name)
 		case m.FencePathOK != nil && *m.FencePathOK:
-			h.working[subject{"fence", m.Name, s.Node}] = s.Node + " can't use the fence devices of " + m.Name
+			path := subject{what: "fence", node: m.Name, detail: s.Node}
+			h.working[path] = s.Node + " can't use the fence devices of " + m.Name
 		}
 	}
 	for _, p := range s.Problems {
 		excused := slices.Contains(absent, p.Node) || slices.Contains(absent, p.ReportedBy)
 		if slices.Contains(voterProblems, p.Code) && !excused {
-			h.add(subject{string(p.Code), p.Node, p.Device}, areaQuorum, "%s", p.What)
+			h.add(subject{what: string(p.Code), node: p.Node, detail: p.Device}, areaQuorum, "%s", p.What)
 		}
 	}
 }
 
 func (h *health) assessGroup(s api.Status, g api.Group, absent []string, gainsDatabase bool) {
-	h.groups[g.Name] = true
 	v := g.Verdict
 	if gainsDatabase && g.Database != nil {
 		return // the other nodes still say whether the group is up
@@ -125,13 +129,26 @@ func (h *health) assessGroup(s api.Status, g api.Group, absent []string, gainsDa
 	if g.Unknown() || v.Cause.Code == problem.NotSetUp || g.Protection != string(config.ProtectVRRP) && !s.Quorum {
 		return
 	}
-	down := subject{what: "down", other: g.Name}
-	if isDown := v.State == api.StateDown || !g.Held && v.Cause.Code != problem.VRRPUnknown; isDown && !h.has(down) {
-		lasts := v.State == api.StateDown && !v.Passing
-		h.faults = append(h.faults, fault{down, areaService, v.Text(g.Name, "is"), lasts})
+	addVerdict := func(what string, a area) {
+		if about := (subject{what: what, group: g.Name}); !h.has(about) {
+			h.faults = append(h.faults, fault{about, a, v.Text(g.Name, "is"), v.Passing, v.State == api.StateDown})
+		}
 	}
-	if v.State != api.StateReady && !gainsDatabase && !slices.Contains(chosenCauses, v.Cause.Code) {
-		h.add(subject{what: "failover", other: g.Name}, areaFailover, "%s", v.Text(g.Name, "is"))
+	if v.State == api.StateDown || !g.Held && v.Cause.Code != problem.VRRPUnknown {
+		addVerdict("down", areaService)
+	}
+	excused := slices.Contains(chosenCauses, v.Cause.Code) || slices.Contains(absent, v.Cause.Node)
+	if v.State != api.StateReady && !excused {
+		addVerdict("failover", areaFailover)
+	}
+	for _, c := range g.Checks {
+		if c.Failing {
+			h.add(subject{"check", s.Node, g.Name, c.Name}, areaMember, "the check %s fails on %s", c.Name, s.Node)
+		}
+	}
+	if g.Role == "fault" && g.Database == nil && g.Reads == "" { // those follow their database's state
+		h.add(subject{what: "member", node: s.Node, group: g.Name}, areaMember,
+			"%s can't hold %s: %s", s.Node, g.Name, g.Reason)
 	}
 	if g.Database == nil {
 		return
@@ -139,7 +156,7 @@ func (h *health) assessGroup(s api.Status, g api.Group, absent []string, gainsDa
 	for _, server := range g.Database.Nodes { // among three members, a verdict hides the loss of one
 		works := server.State == api.DatabaseRunning || server.State.IsHealthyReplica()
 		if works && !slices.Contains(absent, server.Node) {
-			h.working[subject{"database", server.Node, g.Name}] = fmt.Sprintf(
+			h.working[subject{what: "database", node: server.Node, group: g.Name}] = fmt.Sprintf(
 				"the database server of %s on %s has stopped working", g.Name, server.Node)
 		}
 	}
@@ -158,15 +175,15 @@ func (h *health) forget(node string) {
 // worseThan returns the faults that are new. A loss that the configuration asks for is none.
 func (h *health) worseThan(before health, conf config.Config) (all []fault) {
 	for _, f := range h.faults {
-		if !before.has(f.subject) {
+		if _, stays := conf.Group(f.group); !before.has(f.subject) && (f.group == "" || stays) {
 			all = append(all, f)
 		}
 	}
 	var lost []fault
 	for s, text := range before.working {
 		fencing, _ := conf.FencingOf(s.node)
-		viewer, _ := conf.Node(s.other)
-		g, _ := conf.Group(s.other)
+		viewer, _ := conf.Node(s.detail)
+		g, _ := conf.Group(s.group)
 		wanted := s.what == "fence" && len(fencing.Levels) > 0 && viewer.Role == config.Member ||
 			s.what == "database" && g.Database != nil && g.MayHold(s.node)
 		if wanted && h.working[s] == "" {

@@ -38,9 +38,14 @@ type packageFile struct {
 	content []byte
 }
 
+func isPackage(path string) bool {
+	_, known := packageManagers[filepath.Ext(path)]
+	return known
+}
+
 func readPackages(paths []string) (all []packageFile, err error) {
 	for _, path := range paths {
-		if _, known := packageManagers[filepath.Ext(path)]; !known {
+		if !isPackage(path) {
 			return nil, cli.UsageError(hint.With(fmt.Errorf("%s is no .deb and no .rpm", path),
 				"install a tarball on the nodes yourself, and leave out --package"))
 		}

@@ -2,17 +2,14 @@ package apply
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/cmd/solevip/internal/app"
 	"github.com/solevip/solevip/cmd/solevip/internal/clusterdir"
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
-	"github.com/solevip/solevip/cmd/solevip/internal/perm"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -28,7 +25,8 @@ type plan struct {
 
 	changes  map[*node]change
 	staged   map[*node]stagedFiles
-	ttl      time.Duration
+	ttl      time.Duration // the longer one of the present and the new
+	ttlGrows bool
 	warnings []string
 }
 
@@ -64,7 +62,7 @@ func (p *plan) add(n *node) error {
 		} else {
 			p.start = append(p.start, n)
 		}
-		return checkStart(p.cluster, n)
+		return cmp.Or(checkStart(p.cluster, n), p.refuseUnlessForced(findDoubt(p.cluster, n)))
 	}
 	if v := n.offer.version; v != "" && (v != n.installed || v != n.status.Version) {
 		p.upgrade = append(p.upgrade, n)
@@ -72,14 +70,21 @@ func (p *plan) add(n *node) error {
 	if now := n.status.Configuration; len(c.files) > 0 || n.unloaded || len(now.Refused) > 0 {
 		p.reload = append(p.reload, n)
 	}
-	if p.changesAddress(n) && !p.force && slices.ContainsFunc(p.dir.Config.Groups, isUnprotected) {
-		return hint.With(fmt.Errorf("a new address of %s can put a VIP of protection vrrp on two nodes", n.name),
-			`follow "Changing a node's address" in docs/operation.md`)
+	if g := findSplit(presentConfig(n), p.dir.Config); g != "" {
+		return hint.With(fmt.Errorf("the adverts of %s change, so two nodes would hold its VIPs meanwhile", g),
+			"stop solevip on the other members, copy the file to the holder and reload it; then run apply with --force")
 	}
 	return nil
 }
 
-func isUnprotected(g config.Group) bool { return g.Protection == config.ProtectVRRP }
+// refuseUnlessForced turns a refusal that --force overrides into a warning.
+func (p *plan) refuseUnlessForced(err error) error {
+	if err != nil && p.force {
+		p.warn(err.Error())
+		return nil
+	}
+	return err
+}
 
 // presentConfig is zero if the node has no valid configuration.
 func presentConfig(n *node) config.Config {
@@ -133,6 +138,8 @@ func (p *plan) rank(n *node) int {
 	switch {
 	case self.Failsafe, p.changesAddress(n): // the others can reach it, or the ledger can, only after its reload
 		return 0
+	case p.ttlGrows && slices.ContainsFunc(n.status.Groups, holds): // its lease must outlast the slower elections
+		return 0
 	case n.arbiter:
 		return 1
 	case !slices.ContainsFunc(n.status.Groups, holds):
@@ -147,74 +154,4 @@ func (p *plan) inOrder(nodes []*node) []*node {
 	return slices.SortedStableFunc(slices.Values(nodes), func(a, b *node) int {
 		return cmp.Compare(p.rank(a), p.rank(b))
 	})
-}
-
-// checkIdentity refuses a machine that is another node, or in another cluster.
-func checkIdentity(c *cluster, n *node) error {
-	const remedy = "correct the node's name, or your ssh configuration"
-	belongsTo := presentConfig(n).Cluster.Name
-	if n.isRunning() {
-		belongsTo = n.status.Cluster
-	}
-	switch name := c.dir.Config.Cluster.Name; {
-	case n.isRunning() && n.status.Node != n.name:
-		return hint.With(fmt.Errorf("ssh %s leads to the node %s", n.name, n.status.Node), remedy)
-	case belongsTo != "" && belongsTo != name && (n.isRunning() || n.hasState):
-		return hint.With(fmt.Errorf("%s belongs to the cluster %s, and not to %s", n.name, belongsTo, name), remedy)
-	}
-	return nil
-}
-
-// checkStart refuses to start a daemon that would fail, or that somebody has stopped.
-func checkStart(c *cluster, n *node) error {
-	self, _ := c.dir.Config.Node(n.name)
-	var names []string
-	for _, other := range c.nodes {
-		names = append(names, other.name)
-	}
-	version := cmp.Or(n.offer.version, n.installed)
-	for _, s := range c.statuses() {
-		if n.offer.version == "" && version != "" && version != s.Version && !n.hasState {
-			return hint.With(fmt.Errorf("%s has solevip %s, but %s runs %s", n.name, version, s.Node, s.Version),
-				"name the package for all nodes with --package")
-		}
-	}
-	renews := slices.ContainsFunc(c.statuses(), func(s api.Status) bool {
-		m, _ := findMachine(s, n.name)
-		return s.Quorum && isResponding(m)
-	})
-	switch {
-	case version == "":
-		return hint.With(fmt.Errorf("solevip is not installed on %s", n.name), "name the .deb or .rpm with --package")
-	case slices.Contains(n.units, "active"):
-		return hint.With(fmt.Errorf("the daemon on %s is running, but not responding", n.name),
-			"see solevip doctor there")
-	case renews && !n.hasState:
-		return hint.With(fmt.Errorf("another machine is still running as %s", n.name),
-			"power the old machine off for good first")
-	case c.force:
-		return nil
-	case n.hasState && !slices.Contains(n.units, "activating") && !slices.Contains(n.units, "failed"):
-		return hint.With(fmt.Errorf("the daemon on %s was stopped", n.name), "start it there, or add --force")
-	case n.runsKeepalived && !n.arbiter:
-		return hint.With(fmt.Errorf("keepalived is running on %s, and both could hold a VIP", n.name),
-			"follow the steps in docs/keepalived.md; if keepalived has other VIPs, add --force")
-	case !n.hasState && !slices.Equal(app.NodesOfHost(n.hostname, names), []string{n.name}):
-		return hint.With(fmt.Errorf("the host name of %s is %s, which does not fit that name", n.name, n.hostname),
-			"name the nodes as hostname prints it; if the unit sets SOLEVIP_NODE, add --force")
-	case self.Address.IsValid() && len(n.addresses) > 0 && !slices.Contains(n.addresses, self.Address.WithZone("")):
-		return hint.With(fmt.Errorf("%s doesn't have the address %v", n.name, self.Address),
-			"correct cluster.nodes in "+c.dir.Source+"; if the address is translated, add --force")
-	}
-	return nil
-}
-
-func refuseEdits(dir clusterdir.Dir, n *node, edited []string) error {
-	text := fmt.Sprintf("%s has files in %s that differ from those in %s, and that apply did not put there: %s",
-		n.name, perm.ConfigDir, dir.Path, strings.Join(edited, ", "))
-	if slices.Contains(edited, clusterdir.ConfigName) {
-		text += "\n" + strings.TrimSpace(difference(n, n.name+":"+app.DefaultConfig, dir.Source))
-	}
-	return hint.With(errors.New(text), "nothing was changed. Copy what you want to keep into "+dir.Path+
-		". If the files still differ then, add --move-edits-aside, which keeps the node's under other names")
 }

@@ -99,6 +99,11 @@ func TestPlans(t *testing.T) {
 		"another cluster": {func(c *cluster) {
 			c.force, c.find("db2").status.Cluster = true, "billing"
 		}, refused},
+		"another VRID without a ledger": {func(c *cluster) {
+			old := strings.NewReplacer("lease", "vrrp", "vrid: 100", "vrid: 7").Replace(configuration)
+			c.find("db2").present[clusterdir.ConfigName] = clusterdir.File{Content: []byte(old)}
+			c.force, c.moveEditsAside, c.dir.Config.Groups[0].Protection = true, true, config.ProtectVRRP
+		}, refused},
 		"a new machine": {func(c *cluster) { replaceMachine(c) }, "start db2"},
 		"the old machine still runs": {func(c *cluster) {
 			c.force, c.find("db2").status, c.find("db2").hasState = true, nil, false
@@ -176,5 +181,13 @@ func TestEachMachineGetsItsPackage(t *testing.T) {
 		if got, _ := choosePackage(offered, m); got.name != want {
 			t.Errorf("%+v gets %q, want %q", m, got.name, want)
 		}
+	}
+}
+
+func TestTheHolderGetsALongerTTLFirst(t *testing.T) {
+	c := healthyCluster(t)
+	got := listSteps(&plan{cluster: c, reload: c.nodes, ttlGrows: true})
+	if got != "reload db1, reload arb, reload db2" {
+		t.Errorf("the order is %s", got)
 	}
 }

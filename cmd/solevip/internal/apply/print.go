@@ -3,6 +3,7 @@ package apply
 import (
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -40,7 +41,16 @@ func (p *plan) print(out, talk io.Writer) {
 	for _, n := range p.join {
 		steps = append(steps, p.describeStart(n)+", and join the cluster")
 	}
-	if len(steps) == 0 {
+	if via := p.withQuorum(); via != nil {
+		for _, n := range filter(p.nodes, (*node).isRunning) {
+			if m, _ := findMachine(*via.status, n.name); m.Voter != nil && !*m.Voter {
+				steps = append(steps, n.name+": get a vote in the ledger")
+			}
+		}
+	}
+	if reached := filter(p.nodes, (*node).isConnected); len(steps) == 0 && len(reached) < len(p.nodes) {
+		fmt.Fprintf(out, "Nothing differs on %s.\n", listNames(reached))
+	} else if len(steps) == 0 {
 		fmt.Fprintf(out, "The nodes match %s.\n", p.dir.Path)
 	} else {
 		fmt.Fprintf(out, "The files are fine. The steps are:\n- %s\n", printable.Lines(strings.Join(steps, "\n- ")))
@@ -76,5 +86,24 @@ func difference(n *node, from, to string) string {
 		return []byte(strings.ReplaceAll(string(decoded), "\r\n", "\n"))
 	}
 	_, body, _ := strings.Cut(string(diff.Diff(from, text(n.present), to, text(n.wanted))), "\n")
-	return printable.Lines(body)
+	return printable.Lines(hideSecrets(body))
+}
+
+var (
+	webAddress   = regexp.MustCompile(`(?i)(https?://)(?:[^/\s]*@)?([^/?\s"',}]+)[^\s"',]*`)
+	secretOption = regexp.MustCompile(`(?i)([\w-]*(?:pass|secret|token|key|body)[\w-]*["']?:[ \t]+)` +
+		`("[^"\n]*"|'[^'\n]*'|[^\s,}]+)`)
+)
+
+// hideSecrets covers the two places in which a configuration may have one: a URL, and an agent's option
+// or a request's body. A path stays, because it only names a secret.
+func hideSecrets(text string) string {
+	text = webAddress.ReplaceAllString(text, "$1$2/***")
+	return secretOption.ReplaceAllStringFunc(text, func(entry string) string {
+		parts := secretOption.FindStringSubmatch(entry)
+		if strings.HasPrefix(strings.TrimLeft(parts[2], `"'`), "/") || strings.HasPrefix(parts[2], "{") {
+			return entry
+		}
+		return parts[1] + "***"
+	})
 }

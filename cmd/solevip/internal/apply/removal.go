@@ -30,6 +30,8 @@ func checkRemoval(c *cluster) error {
 		case isResponding(m) && !c.leaving.isRunning() && !c.leaving.hasState:
 			return fmt.Errorf("ssh %s leads to a machine on which no daemon has run", name)
 		case c.force:
+		case !s.Protected() && !c.leaving.isConnected(): // without a ledger, nothing shows that it has stopped
+			return hint.With(c.leaving.unreachable, "if the machine is off for good, add --force")
 		case m.Voter != nil && len(conf.Cluster.Nodes) < 3:
 			return hint.With(fmt.Errorf("without %s, one failure would cost the quorum", name),
 				"add an arbiter first, with solevip init --add-arbiter, or add --force")

@@ -10,7 +10,6 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
-	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/text/printable"
 )
 
@@ -19,14 +18,17 @@ const (
 	shortWait = 20 * time.Second
 	// longWait is for steps that have none.
 	longWait = 2 * time.Minute
+	// longestStart is for a group that is on its way, such as one whose service is starting.
+	longestStart = 10 * time.Minute
 )
 
 // rollout takes the steps of a plan.
 type rollout struct {
 	*plan
 	out      io.Writer
-	expected []*node  // to be running
-	absent   []string // the names of the nodes that are missing on purpose
+	expected []*node      // to be running
+	absent   []string     // the names of the nodes that are missing on purpose
+	surveyed []api.Status // before the first step
 }
 
 func (r *rollout) say(format string, args ...any) {
@@ -41,6 +43,7 @@ func (r *rollout) run(ctx context.Context) error {
 		r.absent = append(r.absent, n.name)
 	}
 	r.absent = slices.DeleteFunc(r.absent, func(name string) bool { return name == "" })
+	r.surveyed = r.statuses()
 	before := r.assess()
 	if err := r.recordUnchanged(ctx); err != nil {
 		return err
@@ -168,10 +171,16 @@ func (r *rollout) reloadNodes(ctx context.Context) error {
 	if err == nil || len(changed) == 0 || ctx.Err() != nil {
 		return err
 	}
-	for _, n := range slices.Backward(changed) {
-		if failed := r.restoreNode(ctx, n); failed != nil {
-			return hint.With(fmt.Errorf("%w; and %s could not go back to its previous files: %w", err, n.name, failed),
-				"see solevip doctor on "+n.name+", correct the files, and run apply again")
+	for i, n := range slices.Backward(changed) {
+		// A node's reload needs the vote of the one before, so the way back ends at an obstacle.
+		left, obstacle := changed[:i+1], r.restoreNode(ctx, n)
+		if obstacle == nil && i > 0 {
+			left, obstacle = changed[:i], r.awaitReady(ctx, areaQuorum)
+		}
+		if obstacle != nil {
+			return hint.With(fmt.Errorf("%w\nThe new files may still be in force on %s: %v",
+				err, listNames(left), obstacle),
+				"see solevip doctor on "+n.name+", correct "+r.dir.Path+", and run apply again")
 		}
 	}
 	return hint.With(err, "all nodes have their previous files again; correct "+r.dir.Path+", and run apply again")
@@ -208,111 +217,8 @@ func requireInForce(n *node) error {
 	return nil
 }
 
-// restoreNode waits for the node's quorum, because the next node's reload needs its vote.
 func (r *rollout) restoreNode(ctx context.Context, n *node) error {
 	r.say("%s: putting the previous files back", n.name)
 	_, err := n.run(ctx, `cd "$scratch"; [ ! -e undo ] || mv undo disarmed; [ ! -e disarmed ] || sh -e disarmed`)
-	if err != nil || r.force {
-		return err
-	}
-	return r.awaitReady(ctx, areaQuorum)
-}
-
-// finish does what the statuses ask for, so that it also completes an interrupted run.
-func (r *rollout) finish(ctx context.Context, before health) error {
-	started := slices.Concat(r.start, r.join)
-	if via := r.withQuorum(started...); via != nil {
-		for _, n := range r.expected {
-			m, _ := findMachine(*via.status, n.name)
-			if m.Voter != nil && (!*m.Voter || slices.Contains(started, n)) {
-				r.say("%s: waiting until it votes", n.name)
-				if err := via.solevip(ctx, "cluster", "add", n.name); err != nil {
-					return err
-				}
-			}
-		}
-		if r.leaving != nil && r.dir.Config.Ledger.Etcd != nil {
-			if err := via.solevip(ctx, "ledger", "gc"); err != nil {
-				return err
-			}
-		}
-	}
-	for _, n := range started {
-		before.forget(n.name)
-	}
-	var err error
-	if len(started) > 0 || r.disturbs() {
-		err = r.await(ctx, shortWait+4*r.ttl, func() error {
-			now := r.assess()
-			if worse := now.worseThan(before, r.dir.Config); len(worse) > 0 {
-				return hint.With(errors.New("the nodes match "+r.dir.Path+", but "+describe(worse)),
-					"see solevip status on a node")
-			}
-			return nil
-		})
-	}
-	if err == nil {
-		err = r.testFences(ctx)
-	}
-	if err == nil {
-		r.printResult()
-	}
 	return err
-}
-
-// testFences runs the tests that cut no power, for the members that the cluster has no such test of.
-func (r *rollout) testFences(ctx context.Context) error {
-	var tested []string
-	for _, s := range r.statuses() {
-		for _, p := range s.Problems {
-			via := r.find(p.RunOn)
-			if p.Code != problem.FenceUnverified || p.Device != "" || slices.Contains(tested, p.Node) ||
-				via == nil || !via.isConnected() {
-				continue
-			}
-			r.say("%s: testing its fence devices, which cuts no power", p.Node)
-			if err := via.solevip(ctx, "fence", "test", p.Node); err != nil {
-				return err
-			}
-			tested = append(tested, p.Node)
-		}
-	}
-	if len(tested) > 0 {
-		r.awaitFenceResults(ctx, tested)
-	}
-	return nil
-}
-
-// awaitFenceResults keeps the next status from asking for a test that has passed. A node sees the
-// result only with its next renewal.
-func (r *rollout) awaitFenceResults(ctx context.Context, tested []string) {
-	asks := func(p api.Problem) bool {
-		return p.Code == problem.FenceUnverified && p.Device == "" && slices.Contains(tested, p.Node)
-	}
-	_ = r.await(ctx, 2*r.ttl, func() error { // the tests have passed, whatever the statuses say
-		for _, s := range r.statuses() {
-			if slices.ContainsFunc(s.Problems, asks) {
-				return errors.New(s.Node + " still asks for a fence test")
-			}
-		}
-		return nil
-	})
-}
-
-// printResult shows the verdicts of a member, which knows more than an arbiter.
-func (r *rollout) printResult() {
-	members := filter(r.nodes, func(n *node) bool { return n.isRunning() && !n.arbiter })
-	if len(members) == 0 {
-		return
-	}
-	groups := members[0].status.Groups
-	const most = 10
-	if len(groups) > most {
-		all, isReady := len(groups), func(g api.Group) bool { return g.Verdict.State == api.StateReady }
-		groups = slices.DeleteFunc(slices.Clone(groups), isReady)
-		r.say("%d of %d groups are up, and can fail over", all-len(groups), all)
-	}
-	for _, g := range groups[:min(most, len(groups))] {
-		r.say("%s", g.Headline())
-	}
 }

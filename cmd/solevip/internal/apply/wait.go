@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
 	"github.com/solevip/solevip/internal/host/sleep"
 )
@@ -42,24 +43,25 @@ func (r *rollout) awaitReady(ctx context.Context, needed area) error {
 }
 
 // awaitRecovery waits until the cluster has been as healthy as before for a whole ttl, because a good
-// verdict can outlive a fault by that long. A new group is not judged before all nodes have it.
+// verdict can outlive a fault by that long. It waits longer than the limit for what is under way, such
+// as the start of a service.
 func (r *rollout) awaitRecovery(ctx context.Context, limit time.Duration, before health, changed func() error) error {
 	var goodSince time.Time
-	wasDown, last := false, errors.New("the node was not watched for long enough")
-	return r.await(ctx, limit+r.ttl, func() error {
+	began, wasDown, last := time.Now(), false, errors.New("the node was not watched for long enough")
+	return r.await(ctx, longestStart, func() error {
 		now := r.assess()
-		worse := slices.DeleteFunc(now.worseThan(before, r.dir.Config), func(f fault) bool {
-			return f.node == "" && f.area > areaQuorum && !before.groups[f.other]
-		})
+		worse := slices.DeleteFunc(now.worseThan(before, r.dir.Config), r.mustWaitForAll)
 		err := changed()
 		if _, final := errors.AsType[lasting](err); final {
 			return err
 		}
-		isDown := slices.ContainsFunc(worse, func(f fault) bool { return f.lasting })
+		isDown := slices.ContainsFunc(worse, func(f fault) bool { return f.outage && !f.passing })
+		underWay := err == nil && len(worse) > 0 &&
+			!slices.ContainsFunc(worse, func(f fault) bool { return !f.passing })
 		if len(worse) > 0 {
 			err = errors.New(describe(worse))
 		}
-		if isDown && wasDown { // each further second is an outage
+		if isDown && wasDown || err != nil && !underWay && time.Since(began) > limit {
 			return lasting{err}
 		}
 		switch wasDown = isDown; {
@@ -71,5 +73,15 @@ func (r *rollout) awaitRecovery(ctx context.Context, limit time.Duration, before
 			return nil
 		}
 		return last
+	})
+}
+
+// mustWaitForAll reports whether a fault may last until every node has the new file: any of a new
+// group, and the failover of a group whose protection changes.
+func (r *rollout) mustWaitForAll(f fault) bool {
+	g, isOfGroup := r.dir.Config.Group(f.group)
+	return isOfGroup && slices.ContainsFunc(r.surveyed, func(s api.Status) bool {
+		i := slices.IndexFunc(s.Groups, func(before api.Group) bool { return before.Name == g.Name })
+		return i < 0 || f.area == areaFailover && s.Groups[i].Protection != string(g.Protection)
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -38,6 +39,12 @@ func TestAReloadIsJudgedByAWholeTTL(t *testing.T) {
 			withVerdict(api.StateUnknown, problem.DatabaseUnreported)(s)
 			s.Groups[0].Database = &api.Database{}
 		}, true, never},
+		"a slow start": {0, 3 * limit, func(s *api.Status) {
+			s.Groups[0].Verdict = api.Verdict{State: api.StateDown, Passing: true}
+		}, true, never},
+		"a check fails, and the verdict stays": {0, never, func(s *api.Status) {
+			s.Groups[0].Checks = []api.Check{{Name: "web", Failing: true}}
+		}, false, never},
 		"a new group is not up yet": {0, never, func(s *api.Status) {
 			s.Groups = append(s.Groups, api.Group{Name: "new", Verdict: api.Verdict{State: api.StateDown}})
 		}, true, never},
@@ -53,7 +60,8 @@ func TestAReloadIsJudgedByAWholeTTL(t *testing.T) {
 					return s
 				})
 			}
-			r.expected = r.nodes
+			r.expected, r.surveyed = r.nodes, r.statuses()
+			r.dir.Config.Groups = append(r.dir.Config.Groups, config.Group{Name: "new"})
 			err := r.awaitRecovery(t.Context(), limit, r.assess(), func() error { return nil })
 			took := time.Since(began)
 			if (err == nil) != row.accepted || took > row.within || err == nil && took < ttl {

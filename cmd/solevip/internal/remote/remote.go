@@ -41,6 +41,9 @@ type Login struct {
 	// Scratch is a directory that is made for the connection, and deleted with it. Lock is a file
 	// that admits one connection at a time. Only root may be able to write to their parents.
 	Scratch, Lock string
+	// Patience is how long the machine waits for a sign of life before it ends the connection itself.
+	// sshd would notice a lost network only after hours.
+	Patience time.Duration
 	// AskPassword is called if sudo needs one.
 	AskPassword func() (string, error)
 }
@@ -54,6 +57,8 @@ type Shell struct {
 	out    *bufio.Reader // of stdout
 	stderr bytes.Buffer  // of ssh; read it only after wait
 	wait   func() error
+
+	writing sync.Mutex // keeps a request in one piece
 }
 
 // ErrDisconnected says that ssh could not log in, or has ended.
@@ -87,9 +92,35 @@ func (s *Shell) serve(l Login) error {
 		return err
 	}
 	s.send(problem.Command("export", "scratch="+l.Scratch, "lock="+l.Lock))
+	s.send(fmt.Sprint("patience=", int(l.Patience.Seconds())))
 	s.send(`eval "$(echo ` + base64.StdEncoding.EncodeToString(serveScript) + ` | base64 -d)"`)
-	_, err := s.readReply()
+	reply, err := s.readReply()
+	if reply == "locked" {
+		return fmt.Errorf("another solevip apply is working on %s", s.host)
+	}
+	if err == nil {
+		go s.keepAlive(l.Patience / 4)
+	}
 	return err
+}
+
+// keepAlive ends with the connection. Its lines may wait behind a script, which counts as life too.
+func (s *Shell) keepAlive(every time.Duration) {
+	for err := error(nil); err == nil; {
+		time.Sleep(every)
+		err = s.write([]byte("live\n"))
+	}
+}
+
+func (s *Shell) write(parts ...[]byte) error {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	for _, part := range parts {
+		if _, err := s.in.Write(part); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (s *Shell) becomeRoot(askPassword func() (string, error)) error {
@@ -113,7 +144,7 @@ func (s *Shell) becomeRoot(askPassword func() (string, error)) error {
 		if err != nil {
 			return err
 		}
-		if refusal != "" {
+		if refusal, failed := strings.CutSuffix(refusal, "(failed)"); failed { // sudo may also warn
 			return fmt.Errorf("sudo on %s: %s", s.host, refusal)
 		}
 		s.send("exec sudo -k -S -p '' " + lineReader + "\n" + password)
@@ -122,7 +153,7 @@ func (s *Shell) becomeRoot(askPassword func() (string, error)) error {
 }
 
 // send ignores errors, because the next read reports a broken connection with ssh's own words.
-func (s *Shell) send(line string) { _, _ = io.WriteString(s.in, line+"\n") }
+func (s *Shell) send(line string) { _ = s.write([]byte(line + "\n")) }
 
 // ask returns the output of a command of one line, as one line.
 func (s *Shell) ask(command string) (string, error) {
@@ -166,9 +197,7 @@ func (f Failure) Error() string {
 // when the connection ends.
 func (s *Shell) Run(ctx context.Context, script string, input []byte) ([]byte, error) {
 	defer context.AfterFunc(ctx, s.kill)()
-	s.send(fmt.Sprint("run ", len(script), " ", len(input)))
-	_, _ = io.WriteString(s.in, script) // as in send
-	_, _ = s.in.Write(input)
+	_ = s.write(fmt.Appendln(nil, "run", len(script), len(input)), []byte(script), input) // as in send
 	reply, err := s.readReply()
 	if err != nil {
 		return nil, cmp.Or(context.Cause(ctx), err)

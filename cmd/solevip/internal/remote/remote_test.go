@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/solevip/solevip/test/kit/need"
 )
@@ -22,7 +23,7 @@ var standIns = map[string]string{
 	"id": "echo 1000",
 	"sudo": `[ "$1" != -n ] && IFS= read -r password && [ "$password" = "it's a \$ecret" ] ||
 		{ echo Sorry >&2; exit 1; }
-		shift 4; exec "$@"`,
+		echo "unable to resolve host" >&2; shift 4; exec "$@"`,
 }
 
 func newLogin(t *testing.T) Login {
@@ -35,7 +36,7 @@ func newLogin(t *testing.T) Login {
 	}
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 	return Login{
-		Host: "db1", Scratch: dir + "/scratch dir", Lock: dir + "/lock",
+		Host: "db1", Scratch: dir + "/scratch dir", Lock: dir + "/lock", Patience: time.Minute,
 		AskPassword: func() (string, error) { return "it's a $ecret", nil },
 	}
 }
@@ -102,6 +103,27 @@ func TestAScriptAndItsUndoOutliveTheConnection(t *testing.T) {
 	}
 	out, err := open(t, l).Run(t.Context(), `cat "$log"; ls "$scratch"`, nil)
 	if string(out) != "done\nundone\n" || err != nil {
+		t.Errorf("the next connection finds %q: %v", out, err)
+	}
+}
+
+// The lock shows when the first connection has ended, however long a busy machine takes for that.
+func TestAMachineEndsASilentConnection(t *testing.T) {
+	l := newLogin(t)
+	t.Setenv("log", filepath.Join(t.TempDir(), "log"))
+	l.Patience = time.Second
+	var silent *Shell
+	for err := ErrDisconnected; errors.Is(err, ErrDisconnected); { // a stall may end it before the script
+		if silent, err = Open(t.Context(), l); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(silent.Close)
+		_, err = silent.Run(t.Context(), `echo 'echo undone >"$log"' >"$scratch/undo"`, nil)
+	}
+	silent.writing.Lock()
+	defer silent.writing.Unlock()
+	l.Patience = time.Minute
+	if out, err := open(t, l).Run(t.Context(), `cat "$log"`, nil); string(out) != "undone\n" {
 		t.Errorf("the next connection finds %q: %v", out, err)
 	}
 }
