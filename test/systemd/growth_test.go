@@ -171,6 +171,7 @@ func (s *site) addMember() {
 		s.run(nspawn.Client, "sed -i s/10.0.0.88/10.0.0.8/ orders/solevip.yaml")
 		failedTest := s.choose("fence test db3", `"fence", "test", "db3"`)
 		s.whileCutOff(members, "10.1.0.8", func() { s.expectFailure(add, failedTest) })
+		s.says("db1", "solevip status", "fence-device-unverified")
 		s.expectSuccessWith(add, s.choose("db3: testing its fence", "changed: [db3 -> db")) // only that is left to do
 	} else {
 		s.expectSuccessWith(add, joined)

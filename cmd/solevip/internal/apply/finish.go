@@ -3,6 +3,7 @@ package apply
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 
 	"github.com/solevip/solevip/api"
@@ -34,7 +35,7 @@ func (r *rollout) finish(ctx context.Context, before health) error {
 	}
 	err := r.await(ctx, shortWait+4*r.ttl, func() error { return r.judgeResult(before) })
 	if err == nil {
-		err = r.testFences(ctx)
+		err = r.testFences(ctx, started)
 	}
 	if err != nil {
 		return err
@@ -66,20 +67,34 @@ func asksForTest(p api.Problem) bool {
 	return p.Code == problem.FenceUnverified && p.Command == problem.Solevip("fence", "test", p.Node)
 }
 
-// testFences runs the tests that cut no power, for the members that the cluster has no such test of.
-func (r *rollout) testFences(ctx context.Context) error {
-	var tested []string
-	for _, s := range r.statuses() {
-		for _, p := range s.Problems {
-			via := r.find(p.RunOn)
-			if !asksForTest(p) || slices.Contains(tested, p.Node) || via == nil || !via.isConnected() {
-				continue
+// findFenceTests maps a member to the node that should test its fence devices. A started member may
+// have devices that never worked. No status asks for their test, and no verdict depends on them yet.
+func (c *cluster) findFenceTests(started []*node) map[string]*node {
+	tests := map[string]*node{}
+	for _, via := range filter(c.nodes, (*node).isRunning) {
+		for _, p := range via.status.Problems {
+			if on := c.find(p.RunOn); asksForTest(p) && on != nil && on.isRunning() {
+				tests[p.Node] = on
 			}
-			r.say("%s: testing its fence devices, which cuts no power", p.Node)
-			if err := via.solevip(ctx, "fence", "test", p.Node); err != nil {
-				return err
+		}
+		for _, n := range started {
+			m, _ := findMachine(*via.status, n.name)
+			if m.FencePathOK != nil && !*m.FencePathOK && via != n && !via.arbiter {
+				tests[n.name] = via
 			}
-			tested = append(tested, p.Node)
+		}
+	}
+	return tests
+}
+
+// testFences runs the tests that cut no power.
+func (r *rollout) testFences(ctx context.Context, started []*node) error {
+	tests := r.findFenceTests(started)
+	tested := slices.Sorted(maps.Keys(tests))
+	for _, name := range tested {
+		r.say("%s: testing its fence devices, which cuts no power", name)
+		if err := tests[name].solevip(ctx, "fence", "test", name); err != nil {
+			return err
 		}
 	}
 	if len(tested) > 0 {
