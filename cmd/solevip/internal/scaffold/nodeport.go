@@ -46,7 +46,7 @@ func (s *setup) clientAdvice(dir string, ttl time.Duration) string {
 	fmt.Fprintf(&b, `Clients must use port %d, which is open only on the primary. On port %d, an interrupted commit
 can be acknowledged and then lost.
 
-`, s.nodePort, s.Database.Port)
+`, s.nodePort)
 	who := "With only a list of the members, drivers hang when the primary's machine dies."
 	if s.hasLibpq() {
 		who = "Other drivers, such as JDBC, pgx and Node's pg, and PgBouncer can't use this URL."
@@ -62,8 +62,7 @@ Run HAProxy on each client's machine, and connect to %s there:
 
   ssh root@CLIENT '`+installHAProxyFile+`' <%s
 
-Open port %d to the clients. A firewall on a member must also admit them to port %d, because it
-sees the translated port. See docs/clients.md.
+Open port %d to the clients, on every member. See docs/clients.md.
 
 `, who, s.haproxyAddress(), shellPath(filepath.Join(dir, haproxyFile)), s.nodePort, s.Database.Port)
 	return b.String()
