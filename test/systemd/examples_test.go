@@ -33,7 +33,7 @@ func TestExampleWebhookPair(t *testing.T) {
 		s.awaitNoProblem()
 
 		s.unplugPrimary()
-		s.run("arb", "solevip history | grep power-off-verified")
+		s.run("arb", "solevip history -o json | grep power-off-verified")
 		if got, want := hook.switchedOff(), []string{"db1", "db2", "db1"}; !slices.Equal(got, want) {
 			t.Errorf("the webhook switched off %v, want %v", got, want)
 		}

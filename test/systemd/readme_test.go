@@ -99,7 +99,7 @@ func (s *site) failOverByFence() {
 		}
 		return err
 	})
-	s.run("db2", "solevip history | grep power-off-verified; ip address | grep -F "+address+"/")
+	s.run("db2", "solevip history -o json | grep power-off-verified; ip address | grep -F "+address+"/")
 	s.run(nspawn.Client, "ping -c 1 "+address)
 
 	s.must(s.lab.Plug("db1"))
