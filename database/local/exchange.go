@@ -149,6 +149,17 @@ func (e Exchange) eachFresh(do func(confine.Tree, string) error) error {
 // file of root's among them.
 func (e Exchange) AdoptOwned() error { return e.adopt(e.Sync) }
 
+// AdoptSynced is [Exchange.AdoptOwned] for data that have not changed since [Exchange.Sync]. It syncs
+// only what it moves to another disk, and the folder whose entries it changes.
+func (e Exchange) AdoptSynced() error {
+	return e.adopt(func() error {
+		if there, linked := e.behindLink(); linked {
+			return there.Sync()
+		}
+		return nil
+	})
+}
+
 func (e Exchange) adopt(secure func() error) error {
 	if err := e.removeAll(filepath.Join(e.Fresh(), findingsNote)); err != nil { // it is about the source's data
 		return err

@@ -271,7 +271,7 @@ func extract(from io.Reader, entry *tar.Header, dir *os.Root) error {
 		return err
 	}
 	_, err = io.Copy(file, from)
-	return errors.Join(err, file.Sync(), file.Close())
+	return errors.Join(err, file.Close()) // the rebuild syncs all files before it stops the server
 }
 
 func (s *seeder) Describe(ctx context.Context) (any, error) {

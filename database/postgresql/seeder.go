@@ -204,7 +204,7 @@ func (s *seeder) prepareExchange(ctx context.Context, swap local.Exchange) error
 	if err := unit.Named(s.pg.o.Unit).ForgetStop(); err != nil { // a requested rebuild starts a stopped server
 		return err
 	}
-	return swap.AdoptOwned()
+	return swap.AdoptSynced()
 }
 
 // rollBack brings the old data back. The keeper waits for a start that takes longer.

@@ -181,9 +181,6 @@ func (t Tree) Sync(dir string) error { return t.within(dir, folder.sync) }
 
 func (f folder) sync() error { return durable.SyncDir(pathOf(f.file)) }
 
-// SyncAll makes a directory durable with all in it.
-func (t Tree) SyncAll(dir string) error { return t.each(dir, syncEntry) }
-
 // GiveAll gives a directory with all in it to the user. It is only for what the administrator's own
 // program has put there: the user could add any file of root's that lies in one of its directories.
 func (t Tree) GiveAll(dir string) error {
@@ -203,17 +200,6 @@ func (t Tree) GiveEmpty(dir string) error {
 		}
 		return giveAway(f.file, f.id)
 	})
-}
-
-func syncEntry(_ identity, file *os.File, info fs.FileInfo) error {
-	if !info.IsDir() && !info.Mode().IsRegular() {
-		return nil
-	}
-	open, err := os.Open(pathOf(file))
-	if err != nil {
-		return err
-	}
-	return errors.Join(open.Sync(), open.Close())
 }
 
 // each calls a function with the handle of an entry, and of all below it.
