@@ -2,6 +2,7 @@ package db_test
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"testing"
 
@@ -52,6 +53,7 @@ func TestMoreTablesThanOpenFiles(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	const limit, tables = 1024, 1100
+	sized := regexp.MustCompile(`(many|postgres) \(\d\d+\.\d MB\)`)
 	for _, o := range []options{{}, {mysql: true}, {postgresql: true}} {
 		t.Run(o.kind(), func(t *testing.T) {
 			b := newMachines(t, builtIn{}, o)
@@ -65,6 +67,10 @@ func TestMoreTablesThanOpenFiles(t *testing.T) {
 			b.must(b.by.pair(b))
 			b.must(b.by.paired(b))
 			b.hasTables(members[1], tables)
+
+			if plan := b.mustAsk(members[1], "db", "rebuild", group, "--dry-run"); !sized.MatchString(plan) {
+				t.Errorf("the plan has no size of the many tables:\n%s", plan)
+			}
 
 			limitFiles(limit)
 			b.must(b.command(members[1], "db", "rebuild", group))

@@ -158,8 +158,8 @@ func (l keptLogs) restore(swap local.Exchange) error {
 func (rb *Rebuilder) isEmpty(ctx context.Context) bool {
 	ctx, cancel := Soon(ctx, 10*time.Second)
 	defer cancel()
-	contents, err := rb.host.Contents(ctx)
-	return err == nil && len(contents) == 0
+	schemas, err := rb.host.listSchemas(ctx)
+	return err == nil && len(schemas) == 0
 }
 
 // KeepTail stops replication with a statement, and saves the binary log from one transaction on. That

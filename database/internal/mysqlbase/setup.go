@@ -82,20 +82,6 @@ func (h *Host) Restart(
 
 const ownSchemas = "('mysql', 'sys', 'information_schema', 'performance_schema', 'solevip')"
 
-// Contents does the work of [database.Driver.Contents].
-func (h *Host) Contents(ctx context.Context) ([]database.Content, error) {
-	rows, err := h.rows(ctx, `SELECT name, CAST(SUM(bytes) AS UNSIGNED) AS bytes FROM (
-		SELECT schema_name AS name, 0 AS bytes FROM information_schema.schemata
-		UNION ALL SELECT table_schema, COALESCE(data_length + index_length, 0) FROM information_schema.tables WHERE table_schema NOT IN `+ownSchemas+`
-		) AS sizes WHERE name NOT IN `+ownSchemas+` AND name NOT LIKE '#mysql50#%' GROUP BY name ORDER BY name`)
-	var out []database.Content
-	for _, r := range rows {
-		bytes, _ := strconv.ParseUint(r["bytes"], 10, 64)
-		out = append(out, database.Content{Name: r["name"], Bytes: bytes})
-	}
-	return out, err
-}
-
 // MemoryEmptied is the pattern of what a server logs, even a read-only one, when it first opens a
 // MEMORY table after a start. The table was empty already.
 const MemoryEmptied = "^(use `[^`]*`; )?TRUNCATE TABLE (`[^`]*`|[.\\w$])+ " +
