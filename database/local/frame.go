@@ -39,9 +39,13 @@ func (f *Framed) part(b []byte) {
 	}
 }
 
-// Close ends the stream, not what it was written to.
+// Close ends the stream, not what it was written to. It flushes that, so that the receiver goes on
+// while the sender cleans up.
 func (f *Framed) Close() error {
 	f.part(nil)
+	if to, buffers := f.To.(interface{ Flush() error }); buffers && f.Err == nil {
+		f.Err = to.Flush()
+	}
 	return f.Err
 }
 

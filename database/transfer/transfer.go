@@ -163,6 +163,9 @@ func (c *counted) Write(b []byte) (int, error) {
 	return n, err
 }
 
+// Flush sends what was written.
+func (c *counted) Flush() error { return http.NewResponseController(c.to).Flush() }
+
 // Get asks a node for a copy of a group's data. Whoever reads it closes it.
 func (s *Service) Get(ctx context.Context, node, group string) (io.ReadCloser, error) {
 	resp, err := s.send(ctx, node, "base backup", http.MethodGet, "/v1/copy/"+url.PathEscape(group), nil)

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/internal/cert"
 )
 
@@ -84,6 +85,25 @@ func TestACopyArrivesWhole(t *testing.T) {
 	}
 	if got, err := get(t, outsider, "or/ders"); err == nil {
 		t.Errorf("a stranger got %d bytes", len(got))
+	}
+}
+
+func TestACopyEndsBeforeItsSenderHasCleanedUp(t *testing.T) {
+	received := make(chan struct{})
+	defer close(received)
+	asks, _ := pair(t, func(to io.Writer) error {
+		defer func() { <-received }()
+		out := &local.Framed{To: to}
+		out.Write(make([]byte, 2*headerLength))
+		return out.Close()
+	})
+	r, err := asks.Get(t.Context(), "db1", "or/ders")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	if n, err := io.Copy(io.Discard, &local.Unframed{From: r}); err != nil || n != 2*headerLength {
+		t.Errorf("%d bytes came, %v", n, err)
 	}
 }
 
