@@ -81,17 +81,22 @@ const orForce = "; --force moves the group anyway"
 // refuseUnrehearsed refuses to take a node out of service if one of its groups would go to a member
 // whose rehearsal has failed, or whose health checks are worse.
 func refuseUnrehearsed(ctx context.Context, loop Loop, snap *snapshot.Snapshot, req api.OutOfServiceRequest) error {
+	forecaster := status.Forecaster(snap)
 	for _, g := range snap.Groups {
 		in := snap.Cluster.Record.Groups[g.LedgerName]
 		if req.Force || in.Holder.Node != req.Node || g.Config.Reads != "" {
 			continue
 		}
-		forecast := status.Forecast(snap, g)
+		forecast := forecaster(g)
 		_, to, _ := chooseTarget(snap.Cluster, g, forecast, in.Data.Standby) // without a target, nothing is refused
-		why, _ := poll(ctx, loop, g.Name, proofTime, func(cl *snapshot.Cluster, g *snapshot.Group) (verdict.Cause, bool) {
+		check := func(cl *snapshot.Cluster, g *snapshot.Group) (verdict.Cause, bool) {
 			why := status.Unrehearsed(cl, g, to)
 			return why, !why.Passing
-		})
+		}
+		why, final := check(snap.Cluster, g)
+		if !final || in.Data.Known() { // thousands of plain groups must not each wait for the loop
+			why, _ = poll(ctx, loop, g.Name, proofTime, check)
+		}
 		if refusal := forecast[to].Refusal; why.IsZero() && refusal.Code.Row().RefusesSwitchover {
 			why = refusal
 		}
