@@ -143,6 +143,7 @@ measures = $(filter .,$(BENCH))$(findstring $(1),$(BENCH))
 bench: $(if $(call measures,Databases),setup-mysql setup-patroni setup-sysbench)
 bench: $(if $(call measures,Clients),setup-mysql setup-patroni setup-clients)
 bench: $(if $(call measures,Verify),setup-percona)
+bench: $(if $(call measures,Copies),setup-mysql)
 bench: setup build ## measure, beside keepalived, Patroni and fence agents (root)
 	@rm -f bin/bench.md
 	code=0; $(MEASURE) -exec 'nice -n -15' ./test/db $(DBFLAGS) || code=1; $(MEASURE) ./test/bench || code=1; exit $$code

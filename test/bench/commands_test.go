@@ -60,7 +60,7 @@ func (t commandTimer) measure(row, node string, rounds int, work func()) {
 
 func (t commandTimer) ask(node string, args ...string) {
 	t.b.Helper()
-	ctx, cancel := t.within()
+	ctx, cancel := context.WithTimeout(t.b.Context(), 5*patience) // a slow command is a result
 	defer cancel()
 	_, err := t.Ask(ctx, node, "", args...)
 	t.must(err)
@@ -75,6 +75,7 @@ func (t commandTimer) timeChanges() {
 	once("switchover of one group", "switchover", "db")
 	t.ask(node, "switchover", "db", "--to", node)
 	t.whole()
+	once("node standby --dry-run", "node", "standby", node, "--dry-run")
 	once("node standby", "node", "standby", node, "--reason", "benchmark", "--yes")
 	once("node online", "node", "online", node)
 	t.whole()
