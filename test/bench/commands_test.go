@@ -29,12 +29,14 @@ func BenchmarkCommands(b *testing.B) {
 		table.Head = append(table.Head, column, column+", processor")
 	}
 	for _, groups := range []int{1, 1000} {
-		with(b, lab.Options{Program: lab.Solevip, Extra: groups - 1, Single: true, TTL: commandsTTL}, seldom, func(c *cluster) {
+		o := lab.Options{Program: lab.Solevip, Extra: groups - 1, Single: true, TTL: commandsTTL}
+		with(b, o, seldom, func(c *cluster) {
 			t := commandTimer{c, &table, fmt.Sprint("groups: ", groups)}
 			t.timeChanges() // first, so that there is a history
 			t.timeQuestions()
 			t.timePages()
 			t.timeFileCommands()
+			t.timeNodeCommands()
 		})
 	}
 	if err := figures.Print(table.String(), os.Getenv("SOLEVIP_BENCH")); err != nil {
@@ -66,21 +68,34 @@ func (t commandTimer) ask(node string, args ...string) {
 	t.must(err)
 }
 
-// timeChanges runs each command once, on the holder.
+// once times a command that can't be repeated, or that takes long.
+func (t commandTimer) once(row, node string, args ...string) {
+	t.b.Helper()
+	t.measure(row, node, 1, func() { t.ask(node, args...) })
+}
+
 func (t commandTimer) timeChanges() {
 	node := t.holder()
-	once := func(row string, args ...string) { t.measure(row, node, 1, func() { t.ask(node, args...) }) }
-	once("maintenance on", "maintenance", "on", "--reason", "benchmark")
-	once("maintenance off", "maintenance", "off")
-	once("switchover of one group", "switchover", "db")
+	t.once("maintenance on", node, "maintenance", "on", "--reason", "benchmark")
+	t.once("maintenance off", node, "maintenance", "off")
+	t.once("switchover of one group", node, "switchover", "db")
 	t.ask(node, "switchover", "db", "--to", node)
 	t.whole()
-	once("node standby --dry-run", "node", "standby", node, "--dry-run")
-	once("node standby", "node", "standby", node, "--reason", "benchmark", "--yes")
-	once("node online", "node", "online", node)
+}
+
+// timeNodeCommands times those that concern all of the holder's groups.
+func (t commandTimer) timeNodeCommands() {
+	node := t.holder()
+	if !testing.Short() {
+		t.once("node standby --dry-run", node, "node", "standby", node, "--dry-run")
+	}
+	t.once("node standby", node, "node", "standby", node, "--reason", "benchmark", "--yes")
+	ctx, cancel := t.within()
+	defer cancel()
+	t.must(t.AwaitVIPs(ctx, lab.Other(node)))
+	t.once("node online", node, "node", "online", node)
 	t.whole()
-	once("reload of the backup", "reload")
-	t.whole()
+	t.once("reload of the backup", lab.Other(t.holder()), "reload")
 }
 
 func (t commandTimer) timeQuestions() {
