@@ -49,8 +49,8 @@ func TestApplyDoesNoHarm(t *testing.T) {
 		{"a check that fails slowly", withAddressUp((*site).applySlowCheck)},
 		{"a file that was edited on a node", withAddressUp((*site).applyOverEdit)},
 		{"a stopped daemon", withAddressUp((*site).applyToStoppedArbiter)},
-		{"another protection and ttl", withAddressUp((*site).applyProtection)},
 		{"a new address", withAddressUp((*site).applyNewAddress)},
+		{"another protection and ttl", (*site).applyProtection},
 	})
 }
 
@@ -194,16 +194,22 @@ func (s *site) applyToStoppedArbiter() {
 
 // applyProtection goes to a lease without devices, and back to fencing with a longer ttl.
 func (s *site) applyProtection() {
-	s.run(nspawn.Client, `sed -i 's/protection: fence/protection: lease/; /^fencing:/,/^$/d' orders/solevip.yaml`)
-	s.show(applyOrders)
+	const toLease = `sed -i 's/: fence$/: lease/' orders/solevip.yaml;`
+	const dropDevices = `sed -i '/^fencing:/,/^$/d' orders/solevip.yaml;`
+	s.expectFailedApply(toLease+dropDevices+applyOrders, "needs the fence devices")
 	s.restoreFolders()
-	s.run(nspawn.Client, `sed -i 's/^  ttl: .*/  ttl: 12s/' orders/solevip.yaml`)
-	s.run(nspawn.Client, applyOrders+" >out || { cat out; false; }; grep -m 1 reloading out | grep db1")
+	s.show(toLease + applyOrders + "; ssh db1 solevip switchover orders")
+	withAddressUp(func(s *site) {
+		s.show(dropDevices + applyOrders)
+		s.restoreFolders()
+		s.run(nspawn.Client, `sed -i 's/^  ttl: .*/  ttl: 12s/' orders/solevip.yaml`)
+		s.run(nspawn.Client, applyOrders+" >out || { cat out; false; }; grep -m 1 reloading out | grep db2")
+	})(s)
 }
 
 func (s *site) applyNewAddress() {
 	s.run("db2", "ip address add 10.0.0.66/24 dev eth0")
-	s.run(nspawn.Client, "sed -i 's/10.0.0.6}/10.0.0.66}/' orders/solevip.yaml")
+	s.run(nspawn.Client, "sed -i 's/10.0.0.6}/10.0.0.66}/' orders/solevip.yaml; cp -a orders/. good")
 	s.show(applyOrders)
 	s.expectMatch()
 	s.awaitNoProblem()

@@ -14,6 +14,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
 	"github.com/solevip/solevip/cmd/solevip/internal/perm"
 	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // checkIdentity refuses a machine that is another node, or in another cluster.
@@ -89,6 +90,26 @@ func refuseEdits(dir clusterdir.Dir, n *node, edited []string) error {
 	}
 	return hint.With(errors.New(text), "nothing was changed. Copy what you want to keep into "+dir.Path+
 		". If the files still differ then, add --move-edits-aside, which keeps the node's under other names")
+}
+
+// checkDevicesStay refuses to drop a fence device together with the protection that needs it. Without a
+// database, the ledger keeps that protection until the group's next move.
+func checkDevicesStay(before, after config.Config) error {
+	for _, old := range before.Groups {
+		g, stays := after.Group(old.Name)
+		if !stays || g.Database != nil || old.Protection != config.ProtectFence || g.Protection != config.ProtectLease {
+			continue
+		}
+		for _, member := range g.Members {
+			had, _ := before.FencingOf(member)
+			if has, _ := after.FencingOf(member); len(had.Levels) > 0 && len(has.Levels) == 0 {
+				return hint.With(fmt.Errorf("%s needs the fence devices of %s until it has moved", g.Name, member),
+					"apply the new protection alone, run "+problem.Solevip("switchover", g.Name)+
+						" on a node, and then remove the devices")
+			}
+		}
+	}
+	return nil
 }
 
 // findSplit returns a group of protection vrrp whose routers would not hear each other while only some

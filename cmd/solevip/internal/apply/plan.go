@@ -74,7 +74,7 @@ func (p *plan) add(n *node) error {
 		return hint.With(fmt.Errorf("the adverts of %s change, so two nodes would hold its VIPs meanwhile", g),
 			"stop solevip on the other members, copy the file to the holder and reload it; then run apply with --force")
 	}
-	return nil
+	return p.refuseUnlessForced(checkDevicesStay(presentConfig(n), p.dir.Config))
 }
 
 // refuseUnlessForced turns a refusal that --force overrides into a warning.

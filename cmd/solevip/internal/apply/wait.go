@@ -43,8 +43,8 @@ func (r *rollout) awaitReady(ctx context.Context, needed area) error {
 }
 
 // awaitRecovery waits until the cluster has been as healthy as before for a whole ttl, because a good
-// verdict can outlive a fault by that long. It waits longer than the limit for what is under way, such
-// as the start of a service.
+// verdict can outlive a fault by that long. It waits longer than the limit for a group that is on its
+// way up, as during the start of a service.
 func (r *rollout) awaitRecovery(ctx context.Context, limit time.Duration, before health, changed func() error) error {
 	var goodSince time.Time
 	began, wasDown, last := time.Now(), false, errors.New("the node was not watched for long enough")
@@ -56,7 +56,7 @@ func (r *rollout) awaitRecovery(ctx context.Context, limit time.Duration, before
 			return err
 		}
 		isDown := slices.ContainsFunc(worse, func(f fault) bool { return f.outage && !f.passing })
-		underWay := err == nil && len(worse) > 0 &&
+		underWay := err == nil && slices.ContainsFunc(worse, func(f fault) bool { return f.outage }) &&
 			!slices.ContainsFunc(worse, func(f fault) bool { return !f.passing })
 		if len(worse) > 0 {
 			err = errors.New(describe(worse))
