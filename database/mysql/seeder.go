@@ -28,6 +28,7 @@ import (
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/host/proc"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -96,12 +97,27 @@ func (s *seeder) awaitCommits(ctx context.Context, c session) error {
 	})
 }
 
-// clonePlaces lists where a clone may go. The server refuses a place within its data. AppArmor and
-// SELinux may refuse one beside them, but allow secure_file_priv.
+// clonePlaces lists where a clone may go, the best place first. The server refuses a place within
+// its data.
 func (db connections) clonePlaces(ctx context.Context) ([]string, error) {
 	data, err1 := filepath.EvalSymlinks(db.o.Data)
 	row, err2 := mysqlbase.Once(ctx, db.host.Watch, "SELECT @@secure_file_priv AS files")
-	return slices.DeleteFunc([]string{filepath.Dir(data), row["files"]}, func(place string) bool { return !filepath.IsAbs(place) }), cmp.Or(err1, err2)
+	return orderClonePlaces(filepath.Dir(data), row["files"], proc.SecurityLabel(db.host.Find().ID)), cmp.Or(err1, err2)
+}
+
+// confinedByPackage matches the labels that the packages' AppArmor profile and SELinux policy give
+// a server.
+var confinedByPackage = regexp.MustCompile(`mysqld \(enforce\)$|:mysqld_t:`)
+
+// orderClonePlaces prefers the place beside the data, because secure_file_priv is usually on the
+// system's disk. But a confined server may write there only if an operator has allowed it, and
+// each attempt would log a denial.
+func orderClonePlaces(beside, files, label string) []string {
+	places := []string{beside, files}
+	if confinedByPackage.MatchString(label) {
+		slices.Reverse(places)
+	}
+	return slices.DeleteFunc(places, func(place string) bool { return !filepath.IsAbs(place) })
 }
 
 const makeCloneRoom = "mount a volume with room for the data at the directory of secure_file_priv " +

@@ -19,6 +19,13 @@ func Read[T any](pid int, read func(procfs.Proc) (T, error)) (none T, err error)
 	return read(p)
 }
 
+// SecurityLabel is a process's AppArmor profile and mode, or its SELinux context. It is "" if the
+// kernel has neither, or if the process is gone.
+func SecurityLabel(pid int) string {
+	label, _ := os.ReadFile(fmt.Sprintf("/proc/%d/attr/current", pid))
+	return strings.TrimRight(string(label), "\n\x00")
+}
+
 // IsPending reports whether a thread has yet to take a signal that was sent to it. A process's ID
 // stands for its first thread. Package procfs doesn't read pending signals.
 func IsPending(thread int, signal unix.Signal) bool {
