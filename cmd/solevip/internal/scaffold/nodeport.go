@@ -64,6 +64,6 @@ Run HAProxy on each client's machine, and connect to %s there:
 
 Open port %d to the clients, on every member. See docs/clients.md.
 
-`, who, s.haproxyAddress(), shellPath(filepath.Join(dir, haproxyFile)), s.nodePort, s.Database.Port)
+`, who, s.haproxyAddress(), shellPath(filepath.Join(dir, haproxyFile)), s.nodePort)
 	return b.String()
 }
