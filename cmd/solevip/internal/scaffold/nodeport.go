@@ -46,7 +46,7 @@ func (s *setup) clientAdvice(dir string, ttl time.Duration) string {
 	fmt.Fprintf(&b, `Clients must use port %d, which is open only on the primary. On port %d, an interrupted commit
 can be acknowledged and then lost.
 
-`, s.nodePort)
+`, s.nodePort, s.Database.Port)
 	who := "With only a list of the members, drivers hang when the primary's machine dies."
 	if s.hasLibpq() {
 		who = "Other drivers, such as JDBC, pgx and Node's pg, and PgBouncer can't use this URL."
