@@ -115,6 +115,7 @@ func (s *site) loseMachine(node string) {
 	s.must(s.lab.Replace(node))
 	s.awaitBoot(node)
 	s.says("db1", "solevip status", "no failover is possible")
+	s.says("db1", "solevip status", node+" is not responding") // apply refuses while the old lease lasts
 }
 
 // replaceMember follows the manual after the loss of the standby's machine. It passes the manual's
