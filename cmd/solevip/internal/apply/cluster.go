@@ -121,6 +121,14 @@ func (c *cluster) withQuorum(excluded ...*node) *node {
 	return nil
 }
 
+// lacksVote asks all nodes, because one that was never added doesn't know the voters.
+func (c *cluster) lacksVote(n *node) bool {
+	return slices.ContainsFunc(c.statuses(), func(s api.Status) bool {
+		m, _ := findMachine(s, n.name)
+		return s.Quorum && m.Voter != nil && !*m.Voter
+	})
+}
+
 func filter(nodes []*node, keep func(*node) bool) []*node {
 	return slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return !keep(n) })
 }

@@ -14,10 +14,11 @@ import (
 // finish does what the statuses ask for, so that it also completes an interrupted run.
 func (r *rollout) finish(ctx context.Context, before health) error {
 	started := slices.Concat(r.start, r.join)
-	if via := r.withQuorum(started...); via != nil {
+	voteless := filter(r.expected, r.lacksVote)
+	if via := r.withQuorum(slices.Concat(started, voteless)...); via != nil {
+		self, _ := findMachine(*via.status, via.name)
 		for _, n := range r.expected {
-			m, _ := findMachine(*via.status, n.name)
-			if m.Voter != nil && (!*m.Voter || slices.Contains(started, n)) {
+			if slices.Contains(voteless, n) || self.Voter != nil && slices.Contains(started, n) {
 				r.say("%s: waiting until it votes", n.name)
 				if err := via.solevip(ctx, "cluster", "add", n.name); err != nil {
 					return err

@@ -105,3 +105,11 @@ func (n *node) unpack(ctx context.Context, offered []packageFile) error {
 	}
 	return nil
 }
+
+// install does nothing without a package, or if its version is installed.
+func (n *node) install(ctx context.Context) (err error) {
+	if v := n.offer.version; v != "" && v != n.installed {
+		_, err = n.run(ctx, n.offer.install)
+	}
+	return err
+}

@@ -191,3 +191,11 @@ func TestTheHolderGetsALongerTTLFirst(t *testing.T) {
 		t.Errorf("the order is %s", got)
 	}
 }
+
+func TestAnyNodeMayKnowOfAMissingVote(t *testing.T) {
+	c := healthyCluster(t)
+	c.find("arb").status.Nodes[0].Voter = new(false)
+	if got := listNames(filter(c.nodes, c.lacksVote)); got != "db1" {
+		t.Errorf("%q lack a vote, want db1", got)
+	}
+}

@@ -41,12 +41,8 @@ func (p *plan) print(out, talk io.Writer) {
 	for _, n := range p.join {
 		steps = append(steps, p.describeStart(n)+", and join the cluster")
 	}
-	if via := p.withQuorum(); via != nil {
-		for _, n := range filter(p.nodes, (*node).isRunning) {
-			if m, _ := findMachine(*via.status, n.name); m.Voter != nil && !*m.Voter {
-				steps = append(steps, n.name+": get a vote in the ledger")
-			}
-		}
+	for _, n := range filter(filter(p.nodes, (*node).isRunning), p.lacksVote) {
+		steps = append(steps, n.name+": get a vote in the ledger")
 	}
 	if reached := filter(p.nodes, (*node).isConnected); len(steps) == 0 && len(reached) < len(p.nodes) {
 		fmt.Fprintf(out, "Nothing differs on %s.\n", listNames(reached))

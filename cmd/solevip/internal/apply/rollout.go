@@ -48,6 +48,10 @@ func (r *rollout) run(ctx context.Context) error {
 	if err := r.recordUnchanged(ctx); err != nil {
 		return err
 	}
+	// Failsafe mode needs every listed member, so a new one must start soon after the others know it.
+	if err := inParallel(slices.Concat(r.start, r.join), func(n *node) error { return n.install(ctx) }); err != nil {
+		return err
+	}
 	if err := r.startNodes(ctx, r.start); err != nil {
 		return err
 	}
@@ -100,11 +104,6 @@ func (r *rollout) startNodes(ctx context.Context, nodes []*node) error {
 	}
 	for _, n := range nodes {
 		r.say("%s: starting", n.name)
-		if v := n.offer.version; v != "" && v != n.installed {
-			if _, err := n.run(ctx, n.offer.install); err != nil {
-				return err
-			}
-		}
 		if err := r.placeForGood(ctx, n); err != nil {
 			return err
 		}
@@ -133,7 +132,7 @@ func (r *rollout) upgradeNode(ctx context.Context, n *node) error {
 	}
 	before := r.assess()
 	r.say("%s: upgrading", n.name)
-	if _, err := n.run(ctx, n.offer.install); err != nil {
+	if err := n.install(ctx); err != nil {
 		return err
 	}
 	err := r.await(ctx, reloadGap, func() error { return requireVersion(n) })
