@@ -23,7 +23,7 @@ type DetachRequest struct {
 // detached says how a detached database stands, and what to do next.
 func (g Group) detached() string {
 	return fmt.Sprintf("detached by %s: only %s may hold the group; run solevip db detach %s on every member; "+
-		"then, unless this is a major upgrade, remove database: from every node's configuration, and run solevip reload",
+		"then, unless this is a major upgrade, remove database: from the configuration, and run solevip apply",
 		g.Database.DetachedBy, g.Database.Primary, g.Name)
 }
 

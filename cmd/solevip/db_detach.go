@@ -179,7 +179,7 @@ func (f *client) planDetach(ctx context.Context, s api.Status, p *detachPlan) er
 		is = "writable"
 	}
 	p.after = fmt.Sprintf("%s: the database server on %s is no longer managed by solevip, and is %s\n"+
-		"next: run this on every member; then remove database: from every node's configuration, and run solevip reload\n"+
+		"next: run this on every member; then remove database: from the configuration, and run solevip apply\n"+
 		"for a major upgrade, keep database: and see docs/database-operation.md", group, s.Node, is)
 	if slices.ContainsFunc(s.Groups, func(g api.Group) bool { return g.Name == group && g.NodePort != 0 }) {
 		p.after += "\nnode_port needs a database: first move the clients to the server's own port; see docs/node-port.md"
