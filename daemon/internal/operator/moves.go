@@ -27,6 +27,8 @@ type Moves struct {
 	Loop   Loop
 	Client *ledger.Client
 	Log    *slog.Logger
+
+	views views
 }
 
 // switchoverTime is how long a switchover may take besides the hooks.
@@ -61,7 +63,7 @@ func (q *Moves) attemptSwitchover(
 	}
 	p, err := q.planWhenProved(ctx, req)
 	if err == nil && !req.Force {
-		err = q.checkServices(ctx, req.Group, p)
+		err = q.checkServices(ctx, req, p)
 	}
 	if err == nil && t.unattended {
 		err = p.refuseUnattended(req.Group)
@@ -172,12 +174,7 @@ func (m move) warningBesideChecks() api.Problem {
 	return m.warning
 }
 
-// planMove checks a request, and chooses its target.
-func planMove(snap *snapshot.Snapshot, g *snapshot.Group, req api.SwitchoverRequest) (move, error) {
-	return planWith(status.Forecaster(snap), snap, g, req)
-}
-
-// planWith is planMove for callers that plan the moves of many groups.
+// planWith checks a request, and chooses its target.
 func planWith(forecaster status.ForecastFunc, snap *snapshot.Snapshot, g *snapshot.Group, req api.SwitchoverRequest) (move, error) {
 	cl := snap.Cluster
 	if g.Config.Protection != arbiter.ProtectVRRP {
@@ -346,15 +343,16 @@ const proofTime = 5 * time.Second
 func (q *Moves) planWhenProved(ctx context.Context, req api.SwitchoverRequest) (move, error) {
 	comparison := comparisonWait{dryRun: req.DryRun}
 	for began, limit := time.Now(), proofTime; ; {
-		snap, err := q.Loop.Snapshot(ctx)
+		v, err := q.views.take(ctx, q.Loop, req.DryRun)
 		if err != nil {
 			return move{}, err
 		}
+		snap := v.snap
 		g := snap.Group(req.Group)
 		if g == nil {
 			return move{}, noSuchGroup(req.Group)
 		}
-		p, err := planMove(snap, g, req)
+		p, err := planWith(v.forecast, snap, g, req)
 		side := fitness.Proof(snap.Cluster, g).Side(p.to)
 		if side.ReplayBlocked != "" && !side.Applying {
 			limit = proofTime + proof.PauseTime

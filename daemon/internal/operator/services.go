@@ -54,19 +54,19 @@ func extraTime(r arbiter.Record, group string) time.Duration {
 }
 
 // checkServices refuses a planned move that would lose an item, or end in a failed stop.
-func (q *Moves) checkServices(ctx context.Context, group string, p move) error {
+func (q *Moves) checkServices(ctx context.Context, req api.SwitchoverRequest, p move) error {
 	if p.to == p.from.Holder.Node {
 		return nil
 	}
-	snap, err := q.Loop.Snapshot(ctx)
+	v, err := q.views.take(ctx, q.Loop, req.DryRun)
 	if err != nil {
 		return err
 	}
-	g := snap.Group(group)
+	g := v.snap.Group(req.Group)
 	if g == nil {
-		return noSuchGroup(group)
+		return noSuchGroup(req.Group)
 	}
-	return refuseForServices(snap, g, p)
+	return refuseForServices(v.snap, g, p)
 }
 
 // refuseForServices is [Moves.checkServices] for a snapshot.
