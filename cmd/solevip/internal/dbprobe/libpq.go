@@ -94,7 +94,7 @@ func libpqDialer(p parameters) (*net.Dialer, error) {
 	number := func(key, unset string) int {
 		n, err := strconv.ParseUint(cmp.Or(p.take(key), unset), 10, 31)
 		if err != nil {
-			errs = append(errs, fmt.Errorf("%s must be a whole number", key))
+			errs = append(errs, fmt.Errorf("%s in the URL must be a whole number", key))
 		}
 		return int(n)
 	}
