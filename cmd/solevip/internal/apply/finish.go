@@ -20,13 +20,13 @@ func (r *rollout) finish(ctx context.Context, before health) error {
 		for _, n := range r.expected {
 			if slices.Contains(voteless, n) || self.Voter != nil && slices.Contains(started, n) {
 				r.say("%s: waiting until it votes", n.name)
-				if err := via.solevip(ctx, "cluster", "add", n.name); err != nil {
+				if err := via.command(ctx, problem.Solevip("cluster", "add", n.name)); err != nil {
 					return err
 				}
 			}
 		}
 		if r.leaving != nil && r.dir.Config.Ledger.Etcd != nil {
-			if err := via.solevip(ctx, "ledger", "gc"); err != nil {
+			if err := via.command(ctx, problem.Solevip("ledger", "gc")); err != nil {
 				return err
 			}
 		}
@@ -94,7 +94,7 @@ func (r *rollout) testFences(ctx context.Context, started []*node) error {
 	tested := slices.Sorted(maps.Keys(tests))
 	for _, name := range tested {
 		r.say("%s: testing its fence devices, which cuts no power", name)
-		if err := tests[name].solevip(ctx, "fence", "test", name); err != nil {
+		if err := tests[name].command(ctx, problem.Solevip("fence", "test", name)); err != nil {
 			return err
 		}
 	}

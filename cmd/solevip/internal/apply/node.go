@@ -75,11 +75,11 @@ func (n *node) run(ctx context.Context, script string, input ...byte) ([]byte, e
 	return n.shell.Run(ctx, script, input)
 }
 
-// solevip runs a command of the installed program.
-func (n *node) solevip(ctx context.Context, args ...string) error {
-	out, err := n.run(ctx, problem.Solevip(args...))
+// command runs one command, whose output matters only if it fails.
+func (n *node) command(ctx context.Context, line string) error {
+	out, err := n.run(ctx, line)
 	if failure, failed := errors.AsType[remote.Failure](err); failed {
-		failure.Stderr = problem.Solevip(args...) + " failed:\n" + string(out) + failure.Stderr
+		failure.Stderr = line + " failed:\n" + string(out) + failure.Stderr
 		return failure
 	}
 	return err

@@ -103,12 +103,12 @@ func (r *rollout) removeNode(ctx context.Context) error {
 		}
 	}
 	if m.Voter != nil {
-		if err := via.solevip(ctx, "cluster", "remove", name, "--yes-i-mean", name); err != nil {
+		if err := via.command(ctx, problem.Solevip("cluster", "remove", name, "--yes-i-mean", name)); err != nil {
 			return err
 		}
 	}
 	if m.OutOfService != "" { // a later node of this name must not inherit the mark
-		return via.solevip(ctx, "node", "online", name)
+		return via.command(ctx, problem.Solevip("node", "online", name))
 	}
 	return nil
 }
@@ -117,7 +117,7 @@ const removalReason = "being removed"
 
 func (r *rollout) takeOutOfService(ctx context.Context, via *node, m api.Machine) error {
 	if m.OutOfService == "" {
-		if err := via.solevip(ctx, "node", "standby", m.Name, "--reason", removalReason); err != nil {
+		if err := via.command(ctx, problem.Solevip("node", "standby", m.Name, "--reason", removalReason)); err != nil {
 			return err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/text/printable"
 )
 
@@ -137,7 +138,7 @@ func (r *rollout) upgradeNode(ctx context.Context, n *node) error {
 	}
 	err := r.await(ctx, reloadGap, func() error { return requireVersion(n) })
 	if err != nil { // the package doesn't fail if its reload is refused, and this one says why
-		err = n.solevip(ctx, "reload", "--yes")
+		err = n.command(ctx, problem.Solevip("reload", "--yes"))
 	}
 	if err == nil {
 		err = r.awaitRecovery(ctx, longWait, before, func() error { return requireVersion(n) })
@@ -194,7 +195,7 @@ func (r *rollout) reloadNode(ctx context.Context, n *node) error {
 	if _, err := n.run(ctx, staged.place(time.Now()), []byte(undo)...); err != nil {
 		return err
 	}
-	err := n.solevip(ctx, "reload", "--yes")
+	err := n.command(ctx, problem.Solevip("reload", "--yes"))
 	if err == nil {
 		err = r.awaitRecovery(ctx, shortWait+2*r.ttl, before, func() error { return requireInForce(n) })
 	}
