@@ -41,7 +41,7 @@ ip address add 10.98.0.$host/24 dev eth0
 ip link set lo up
 until ip link set eth0 up; do sleep 0.1; done # the kernel may still be removing the previous boot's link
 mkdir -p $node/etc
-cp -aT orders/$node $node/etc/solevip
+cp -aLT orders/$node $node/etc/solevip
 mount -t overlay -o lowerdir=$node/etc:/etc overlay /etc
 cat /proc/sys/kernel/random/uuid >$node/boot_id
 mount --bind $node/boot_id /proc/sys/kernel/random/boot_id

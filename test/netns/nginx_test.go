@@ -200,7 +200,7 @@ func newDualMaster(t *testing.T, program string, bothWait bool) *dualMasterPair 
 			--members lb1=10.99.0.5,lb2=10.99.0.6 --arbiters arb=10.99.0.7 --redfish lb1=10.99.0.1,lb2=10.99.0.1 \
 			--redfish-system {node} --redfish-user fence --redfish-password-file bmc.pass --redfish-fingerprint %s \
 			--ttl 3s
-		for node in lb1 lb2 arb; do cp -aT web/$node $node/etc/solevip; done`, f.dir, solevip, f.bmc.Fingerprint()))
+		for node in lb1 lb2 arb; do cp -aLT web/$node $node/etc/solevip; done`, f.dir, solevip, f.bmc.Fingerprint()))
 	p.protected, p.nodes, f.daemon = true, webNodes, solevip+" run"
 	return p
 }
