@@ -330,9 +330,11 @@ func TestASubscriberWithARemovedRowLosesItsSlot(t *testing.T) {
 		t.Fatalf("the new primary has the slots %q", got)
 	}
 	subscriber.do("ALTER SUBSCRIPTION feed CONNECTION " + at(b))
-	b.await("the slot is dropped with an alert", func() bool {
-		return strings.Contains(b.slotAlert(problem.SlotLost), "has dropped") && b.userSlots() == ""
-	})
+	b.await("the slot is dropped", func() bool { b.tend(); return b.userSlots() == "" })
+	if alert := b.slotAlert(problem.SlotLost); !strings.Contains(alert, "has dropped") {
+		record, err := b.pg.data().Read("solevip.slots")
+		t.Errorf("the alert is %q, and the record is %s (%v)", alert, record, err)
+	}
 }
 
 func TestAStalledConsumerStallsNoSwitchover(t *testing.T) {
