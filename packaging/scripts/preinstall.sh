@@ -29,7 +29,7 @@ case ${version#v} in
 0~* | 0.[0-4].*)
 	if [ "$ledger" = stopped ]; then
 		[ -d /run/systemd/system ] || exit 0
-		systemctl --quiet is-active solevip.service solevip-arbiter.service || exit 0
+		if ! systemctl --quiet is-active solevip.service solevip-arbiter.service; then exit 0; fi
 	fi
 	refuse "the running daemon ($version) is older than solevip 0.5.0"
 	;;
