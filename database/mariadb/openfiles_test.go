@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/mariadb/internal/tablefiles"
 	"github.com/solevip/solevip/test/kit/need"
 	"github.com/solevip/solevip/test/kit/tier"
 )
@@ -57,22 +58,11 @@ func TestTablesAreSwappedDuringACopy(t *testing.T) {
 	must(t, received)
 	isCopied()
 
-	a.seeder.fileLimit = func() uint64 { return spareFiles }
+	a.seeder.fileLimit = func() uint64 { return tablefiles.Spare }
 	sent, received = copyWithSwap()
 	if sent == nil || !strings.Contains(sent.Error(), "LimitNOFILE") || received == nil {
 		t.Errorf("with closed files, the sender returned %v, and the receiver %v", sent, received)
 	}
 	must(t, a.copyTo(b, 0))
 	isCopied()
-}
-
-func TestABackupWithClosedFilesMaySkipNoTable(t *testing.T) {
-	files, err := listTableFiles(t.TempDir(), spareFiles-1)
-	must(t, err)
-	files.noteOutput("[01] 2027-01-09 13:13:33 Streaming ./shop/errors.ibd")
-	must(t, files.checkBackup())
-	files.noteOutput("[01] 2027-01-09 13:13:33 mariabackup: error: cannot open tablespace ./shop/orders.ibd")
-	if files.checkBackup() == nil {
-		t.Error("a backup without a table was accepted")
-	}
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/mariadb/internal/tablefiles"
 	"github.com/solevip/solevip/internal/host/proc"
 )
 
@@ -39,7 +40,7 @@ type seeder struct {
 	data   *dataDir
 	probe  *probe
 
-	fileLimit func() uint64 // see readFileLimit
+	fileLimit func() uint64 // see tablefiles.ReadLimit
 }
 
 // header precedes a base backup.
@@ -85,13 +86,13 @@ func (se *seeder) Send(ctx context.Context, to io.Writer) error {
 	defer end()
 	args = append(args, "--backup", "--stream=mbstream", "--datadir="+row["datadir"], "--databases-exclude=lost+found")
 	args = append(args, "--log-copy-interval=20") // in ms; commits are blocked until its next round
-	files, err := listTableFiles(se.o.Data, se.fileLimit())
+	files, err := tablefiles.List(se.o.Data, se.fileLimit())
 	if err != nil {
 		return fmt.Errorf("list the tables' files: %w", err)
 	}
-	command := proc.Command{Path: program, Args: append(args, files.options()...), User: owner, Stdout: out}
+	command := proc.Command{Path: program, Args: append(args, files.Options()...), User: owner, Stdout: out}
 	err = meanwhile(time.Second, func() error { se.unblockBackup(ctx); return nil }, func() error {
-		return runBackup(ctx, command, files.noteOutput, se.o.Password)
+		return runBackup(ctx, command, files.NoteOutput, se.o.Password)
 	})
 	switch {
 	case out.Err != nil:
@@ -99,7 +100,7 @@ func (se *seeder) Send(ctx context.Context, to io.Writer) error {
 	case err != nil:
 		return fmt.Errorf("take the base backup: mariadb-backup: %w", err)
 	}
-	if err := files.checkBackup(); err != nil {
+	if err := files.CheckBackup(); err != nil {
 		return fmt.Errorf("take the base backup: %w", err)
 	}
 	return out.Close()
@@ -215,7 +216,8 @@ func (se *seeder) prepare(ctx context.Context, swap local.Exchange) error {
 	gauge.Work(ctx, "preparing the base backup with mariadb-backup")
 	args := []string{"--defaults-file=" + filepath.Join(swap.Fresh(), backupOptions), "--prepare", "--target-dir=" + swap.Fresh()}
 	if err = useOwnKeys(swap, se.host.Rebuilder.Settings(ctx)); err == nil {
-		args = append(args, raiseFileLimit(se.fileLimit())) // it opens each table that the backup's log changes
+		// It opens each table that the backup's log changes.
+		args = append(args, tablefiles.RaiseLimit(se.fileLimit()))
 		err = runBackup(ctx, proc.Command{Path: program, Args: args, User: owner}, nil)
 	}
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/solevip/solevip/database/internal/mysqlblocks"
 	"github.com/solevip/solevip/database/internal/mysqlclients"
 	"github.com/solevip/solevip/database/locate"
+	"github.com/solevip/solevip/database/mariadb/internal/tablefiles"
 )
 
 // Options say where the server is. What is empty is found; the unit is mariadb.service.
@@ -61,7 +62,7 @@ func New(o Options) (*Server, error) {
 	s.role = &role{o: &o, host: host, db: db, data: data, probe: s.probe, replicas: replicas, sqlThread: thread, tasks: tasks}
 	s.role.replayer = &replayer{o: &o, host: host, db: db, probe: s.probe, process: s.process, sqlThread: thread}
 	s.replication = &replication{o: &o, host: host, db: db, data: data, optionFile: file, replicas: replicas, role: s.role, sqlThread: thread, tasks: tasks}
-	s.seeder = &seeder{o: &o, host: host, db: db, data: data, probe: s.probe, fileLimit: readFileLimit}
+	s.seeder = &seeder{o: &o, host: host, db: db, data: data, probe: s.probe, fileLimit: tablefiles.ReadLimit}
 	s.installer = &installer{o: &o, host: host, db: db, optionFile: file, replication: s.replication}
 	s.Shared = mysqlbase.Shared{Host: host, Rebuilder: host.Rebuilder, Rehearsal: newRehearsal(host)}
 	own := lifecycle{s.probe, s.process, s.role, s.Shared}

@@ -1,4 +1,5 @@
-package mariadb
+// Package tablefiles fits mariadb-backup to the limit of open files, however many tables there are.
+package tablefiles
 
 import (
 	"fmt"
@@ -13,25 +14,25 @@ import (
 	"github.com/solevip/solevip/database/internal/confine"
 )
 
-// spareFiles is how many files mariadb-backup may need beside those of InnoDB's tables.
-const spareFiles = 256
+// Spare is how many files mariadb-backup may need beside those of InnoDB's tables.
+const Spare = 256
 
-// readFileLimit returns the most files that a program of this process may ask to have open.
-func readFileLimit() uint64 {
+// ReadLimit returns the most files that a program of this process may ask to have open.
+func ReadLimit() uint64 {
 	var l syscall.Rlimit
 	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &l) // it fails only for an unknown resource
 	return l.Max
 }
 
-// raiseFileLimit is the option without which mariadb-backup keeps the soft limit, 1,024 under systemd.
-func raiseFileLimit(limit uint64) string { return fmt.Sprint("--open-files-limit=", limit) }
+// RaiseLimit is the option without which mariadb-backup keeps the soft limit, 1,024 under systemd.
+func RaiseLimit(limit uint64) string { return fmt.Sprint("--open-files-limit=", limit) }
 
-// tableFiles fits one base backup to the limit of open files.
+// Files fits one base backup to the limit of open files.
 //
 // mariadb-backup opens the files of all tables at its start, so that a DDL statement can't take one
 // away or put another in its place. If the limit forbids that, it must open each by name when its turn
 // comes. Such a backup is only good if every name has kept its file, and every file was opened.
-type tableFiles struct {
+type Files struct {
 	data    string
 	limit   uint64
 	count   uint64
@@ -39,8 +40,9 @@ type tableFiles struct {
 	skipped atomic.Bool
 }
 
-func listTableFiles(data string, limit uint64) (*tableFiles, error) {
-	t := &tableFiles{data: data, limit: limit, changed: map[string]time.Time{}}
+// List notes the tables in a data directory, just before a backup.
+func List(data string, limit uint64) (*Files, error) {
+	t := &Files{data: data, limit: limit, changed: map[string]time.Time{}}
 	return t, t.inData(func(dir fs.FS) error {
 		schemas, err := fs.ReadDir(dir, ".")
 		for _, schema := range schemas {
@@ -50,12 +52,12 @@ func listTableFiles(data string, limit uint64) (*tableFiles, error) {
 	})
 }
 
-func (t *tableFiles) inData(read func(fs.FS) error) error {
+func (t *Files) inData(read func(fs.FS) error) error {
 	return confine.To(t.data).Do(func() error { return read(os.DirFS(t.data)) })
 }
 
 // addSchema skips what the server's user can't list, because the server has no tables there.
-func (t *tableFiles) addSchema(dir fs.FS, name string) {
+func (t *Files) addSchema(dir fs.FS, name string) {
 	info, err := fs.Stat(dir, name)
 	if err != nil || !info.IsDir() {
 		return
@@ -69,33 +71,33 @@ func (t *tableFiles) addSchema(dir fs.FS, name string) {
 	}
 }
 
-func (t *tableFiles) fitLimit() bool { return t.count+spareFiles <= t.limit }
+func (t *Files) fitLimit() bool { return t.count+Spare <= t.limit }
 
-// options returns those for mariadb-backup.
-func (t *tableFiles) options() []string {
+// Options returns those for mariadb-backup.
+func (t *Files) Options() []string {
 	if t.fitLimit() {
-		return []string{raiseFileLimit(t.limit)}
+		return []string{RaiseLimit(t.limit)}
 	}
-	return []string{raiseFileLimit(t.limit), "--close-files"}
+	return []string{RaiseLimit(t.limit), "--close-files"}
 }
 
 // tableSkipped matches the line after which mariadb-backup goes on without a table, and succeeds.
 var tableSkipped = regexp.MustCompile(`error: cannot (open tablespace|fstat) `)
 
-// noteOutput takes each line of mariadb-backup.
-func (t *tableFiles) noteOutput(line string) {
+// NoteOutput takes each line of mariadb-backup.
+func (t *Files) NoteOutput(line string) {
 	if !t.fitLimit() && tableSkipped.MatchString(line) {
 		t.skipped.Store(true)
 	}
 }
 
-// checkBackup fails if the finished backup may lack a table, or have one under another's name.
-func (t *tableFiles) checkBackup() error {
+// CheckBackup fails if the finished backup may lack a table, or have one under another's name.
+func (t *Files) CheckBackup() error {
 	if t.fitLimit() {
 		return nil
 	}
 	advice := fmt.Sprintf("the primary's daemon may open only %d files, too few to hold %d tables open; "+
-		"try again, or set LimitNOFILE=%d for solevip there", t.limit, t.count, 2*t.count+spareFiles)
+		"try again, or set LimitNOFILE=%d for solevip there", t.limit, t.count, 2*t.count+Spare)
 	if t.skipped.Load() {
 		return fmt.Errorf("a table's file could not be opened: %s", advice)
 	}
