@@ -107,7 +107,7 @@ func (p *detachPlan) run(c *cobra.Command, dry, yes bool) error {
 	if dry {
 		return nil
 	}
-	if ok, err := agreed(c, yes); !ok {
+	if ok, err := cli.Confirm(c, yes); !ok {
 		return err
 	}
 	for n, s := range p.steps {

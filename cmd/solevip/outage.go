@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -59,24 +58,10 @@ func (f *client) attended(c *cobra.Command) bool {
 // confirmOutage warns of groups that go down. At a terminal it asks as well; a script goes on.
 func (f *client) confirmOutage(c *cobra.Command, down []outage.Move, yes bool) error {
 	warnOfOutage(c.ErrOrStderr(), down)
-	if ok, err := agreed(c, yes || len(down) == 0 || !f.attended(c)); ok || err != nil {
+	if ok, err := cli.Confirm(c, yes || len(down) == 0 || !f.attended(c)); ok || err != nil {
 		return err
 	}
 	return hint.With(errors.New("nothing was changed"), "see solevip status; to continue without the question, add --yes")
-}
-
-// agreed asks the operator, unless yes is set. The end of the input is an error, so that a script
-// doesn't take it for success.
-func agreed(c *cobra.Command, yes bool) (bool, error) {
-	if yes {
-		return true, nil
-	}
-	answer, err := cli.Ask(c, "Go on? [y/N]")
-	if errors.Is(err, io.EOF) {
-		fmt.Fprintln(c.ErrOrStderr())
-		err = hint.With(errors.New("nothing was changed, because the question got no answer"), "to continue without the question, add --yes")
-	}
-	return slices.Contains([]string{"y", "yes"}, strings.ToLower(answer)), err
 }
 
 // warnOfOutage writes a line for each reason why groups go down.

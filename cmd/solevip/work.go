@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/cmd/solevip/internal/cli"
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
 )
 
@@ -26,7 +27,7 @@ func (f *client) warnOfWork(c *cobra.Command, s api.Status, r api.WorkRequest) [
 
 // confirmWork asks an operator at a terminal before work is cut off. A script goes on.
 func (f *client) confirmWork(c *cobra.Command, work []api.Work, yes bool) error {
-	if ok, err := agreed(c, yes || len(work) == 0 || !f.attended(c)); ok || err != nil {
+	if ok, err := cli.Confirm(c, yes || len(work) == 0 || !f.attended(c)); ok || err != nil {
 		return err
 	}
 	return hint.With(errors.New("nothing was changed"), "try again when that work has ended, or add --yes")

@@ -5,11 +5,10 @@
 package apply
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/spf13/cobra"
@@ -99,14 +98,9 @@ func apply(c *cobra.Command, path string, o options) error {
 	if o.dryRun {
 		return nil
 	}
-	if !o.yes && p.disturbs() && cli.IsTerminal(c.InOrStdin()) && cli.IsTerminal(c.ErrOrStderr()) {
-		answer, err := cli.Ask(c, "Go on? [y/N]")
-		if err != nil && !errors.Is(err, io.EOF) {
-			return err
-		}
-		if !slices.Contains([]string{"y", "yes"}, strings.ToLower(answer)) {
-			return errors.New("nothing was changed")
-		}
+	attended := cli.IsTerminal(c.InOrStdin()) && cli.IsTerminal(c.ErrOrStderr())
+	if ok, err := cli.Confirm(c, o.yes || !p.disturbs() || !attended); !ok {
+		return cmp.Or(err, errors.New("nothing was changed"))
 	}
 	if created, err := dir.Link(); err != nil {
 		fmt.Fprintf(c.ErrOrStderr(),

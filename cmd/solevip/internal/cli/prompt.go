@@ -3,12 +3,17 @@ package cli
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
+
+	"github.com/solevip/solevip/cmd/solevip/internal/hint"
 )
 
 // Ask prints a question and returns the operator's answer. It fails at the end of the input.
@@ -21,6 +26,21 @@ func Ask(c *cobra.Command, question string) (string, error) {
 		return "", err
 	}
 	return strings.TrimSpace(line), nil
+}
+
+// Confirm asks the operator, unless yes is set. The end of the input is an error, so that a script
+// doesn't take it for success.
+func Confirm(c *cobra.Command, yes bool) (bool, error) {
+	if yes {
+		return true, nil
+	}
+	answer, err := Ask(c, "Go on? [y/N]")
+	if errors.Is(err, io.EOF) {
+		fmt.Fprintln(c.ErrOrStderr())
+		err = hint.With(errors.New("nothing was changed, because the question got no answer"),
+			"to continue without the question, add --yes")
+	}
+	return slices.Contains([]string{"y", "yes"}, strings.ToLower(answer)), err
 }
 
 // Interruptible waits for an operator's input, or for Ctrl-C. The read can't be cancelled; it ends
