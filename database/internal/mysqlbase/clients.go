@@ -117,8 +117,12 @@ func (c *Session) disconnect(ctx context.Context, threads []thread) error {
 	return c.KillAll(ctx, states)
 }
 
-// wakeTime is how long [Session.KillAll] waits for the end of a session that was in SLEEP().
-const wakeTime = 100 * time.Millisecond
+// wakeTime is how long [Session.KillAll] waits for a killed session to leave SLEEP(). It is as long as
+// the stall that the wait avoids.
+const wakeTime = 2 * time.Second
+
+// userSleep is the state of a session in SLEEP(). It ends after the session has released the mutex.
+const userSleep = "User sleep"
 
 // KillAll disconnects sessions, which it takes with their states by id. All sessions in SLEEP() share
 // one mutex, and MariaDB's KILL stalls for 2 s if the previous victim still holds that. So those end one
@@ -126,23 +130,30 @@ const wakeTime = 100 * time.Millisecond
 func (c *Session) KillAll(ctx context.Context, states map[string]string) error {
 	var sleepers []string
 	for id, state := range states {
-		if state == "User sleep" {
+		if state == userSleep {
 			sleepers = append(sleepers, id)
 		} else if err := c.Kill(ctx, id); err != nil {
 			return err
 		}
 	}
 	for i, id := range sleepers {
-		for began := time.Now(); i > 0 && time.Since(began) < wakeTime; time.Sleep(time.Millisecond / 4) {
-			if gone, _ := c.IsGone(ctx, sleepers[i-1]); gone { // after an error, the KILL fails too
-				break
-			}
+		if i > 0 {
+			c.awaitWaking(ctx, sleepers[i-1])
 		}
 		if err := c.Kill(ctx, id); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (c *Session) awaitWaking(ctx context.Context, id string) {
+	sleeps := func(s map[string]string) bool { return s["id"] == id && s["state"] == userSleep }
+	for began := time.Now(); time.Since(began) < wakeTime; time.Sleep(time.Millisecond / 4) {
+		if all, _ := c.Rows(ctx, "SHOW PROCESSLIST"); !slices.ContainsFunc(all, sleeps) {
+			return // after an error, the next KILL fails too
+		}
+	}
 }
 
 // Kill disconnects a session, unless it is gone.

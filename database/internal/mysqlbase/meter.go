@@ -145,7 +145,7 @@ func clientPort(host string) (port uint16, known bool) {
 // mayCommit errs towards yes. DDL queues for the binary log in any state, and skips the wait if it was
 // killed meanwhile. A session that exchanges rows with its client would never end if it were held.
 func mayCommit(s map[string]string) bool {
-	reads := strings.HasPrefix(strings.ToLower(s["info"]), "select") || talksToClient(s) || s["state"] == "User sleep"
+	reads := strings.HasPrefix(strings.ToLower(s["info"]), "select") || talksToClient(s) || s["state"] == userSleep
 	return AwaitsAck(s) || runsStatement(s) && (inCommit(s) || !reads)
 }
 
