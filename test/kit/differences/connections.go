@@ -18,9 +18,9 @@ func SparesConnections(t *testing.T, p Pair) {
 	_, err = source.Await(t.Context(), mark.Position)
 	l.must(err)
 	admin := l.connect(p.Replica, "root")
-	countSessions := func() int {
-		n, err := strconv.Atoi(admin.get("SELECT COUNT(*) FROM information_schema.processlist WHERE user = 'root'"))
-		l.must(err)
+	// Not all sessions are root's: the primary's driver keeps its own if the login was slow.
+	countSessions := func() (n int) {
+		l.must(admin.QueryRowContext(t.Context(), "SHOW GLOBAL STATUS LIKE 'Threads_connected'").Scan(new(string), &n))
 		return n
 	}
 	used := countSessions()
