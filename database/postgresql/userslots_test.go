@@ -329,11 +329,17 @@ func TestASubscriberWithARemovedRowLosesItsSlot(t *testing.T) {
 	if got := b.userSlots(); got != "feed" {
 		t.Fatalf("the new primary has the slots %q", got)
 	}
+	beforeDrop, err := b.probe.conns.facts(b.ctx())
+	must(t, err)
 	subscriber.do("ALTER SUBSCRIPTION feed CONNECTION " + at(b))
 	b.await("the slot is dropped", func() bool { b.tend(); return b.userSlots() == "" })
 	if alert := b.slotAlert(problem.SlotLost); !strings.Contains(alert, "has dropped") {
 		record, err := b.pg.data().Read("solevip.slots")
 		t.Errorf("the alert is %q, and the record is %s (%v)", alert, record, err)
+	}
+	overtaken := b.probe.slots.Check(b.ctx(), b.probe.conns.checks, beforeDrop).Problems
+	if !slices.ContainsFunc(overtaken, func(p dbstate.Problem) bool { return p.Code == problem.SlotLost }) {
+		t.Errorf("a check that began before the drop reports %v", overtaken)
 	}
 }
 

@@ -39,8 +39,13 @@ func (s *Syncer) syncPrimary(ctx context.Context) error {
 func (s *Syncer) stepPrimary(ctx context.Context, c pgsql.Querier, here server) (record, error) {
 	s.editing.Lock()
 	was := readRecord(s.o.Data)
+	here, err := rereadLostSlots(ctx, c, was, here)
+	if err != nil {
+		s.editing.Unlock()
+		return was, err
+	}
 	p := planPrimary(was, here, time.Now())
-	err := s.saveRecord(was, p.record)
+	err = s.saveRecord(was, p.record)
 	if err == nil {
 		err = s.dropDoomed(ctx, c, p.record)
 	}
@@ -59,6 +64,24 @@ func (s *Syncer) stepPrimary(ctx context.Context, c pgsql.Querier, here server) 
 		err = errors.Join(err, c.Do(ctx, "SELECT pg_log_standby_snapshot()"))
 	}
 	return p.record, err
+}
+
+// rereadLostSlots takes facts that may be older than the record. A slot that a task has dropped in
+// between would seem to be created again, which ends its alert. After an error, such slots are left out.
+func rereadLostSlots(ctx context.Context, c Reader, rec record, here server) (server, error) {
+	isLost := func(one slot) bool {
+		return slices.ContainsFunc(rec.Losses, func(l loss) bool { return l.Slot == one.name && l.Cause != unchecked })
+	}
+	if !slices.ContainsFunc(here.slots, isLost) {
+		return here, nil
+	}
+	rows, err := c.Rows(ctx, replstate.SlotsQuery)
+	if err != nil {
+		here.slots = slices.DeleteFunc(here.slots, isLost)
+		return here, err
+	}
+	here.slots = listUsers(rows)
+	return here, nil
 }
 
 func setGate(slot string) string {

@@ -89,6 +89,7 @@ func (s *Syncer) Check(ctx context.Context, c Reader, f replstate.Facts) (out Re
 	if f.Standby() {
 		return s.checkStandby(ctx, c, here, rec)
 	}
+	here, _ = rereadLostSlots(ctx, c, rec, here) // the alerts stay until a query succeeds
 	p := planPrimary(rec, here, time.Now())
 	out.Slots = &dbstate.Slots{Names: listNames(p.shared), Logical: hasLogical(p.shared), Current: true}
 	out.Problems = slices.Concat(describeLosses(p.record), describeLimits(here),
