@@ -31,14 +31,21 @@ func (e Exchange) Unpack(ctx context.Context, from io.Reader, program string, ar
 	out, err := cmd.CombinedOutput()
 	if err == nil {
 		_, err = io.Copy(io.Discard, in) // what comes after the archive's end
+	} else {
+		err = fmt.Errorf("%w: %s", err, proc.Result{Output: out}.LastLine())
 	}
+	return explainUnpacking(ctx, in, err)
+}
+
+// explainUnpacking names the first cause, since a stream that breaks off also fails its reader.
+func explainUnpacking(ctx context.Context, in *Unframed, err error) error {
 	switch {
 	case ctx.Err() != nil:
 		return fmt.Errorf("receive the base backup: %w", context.Cause(ctx))
 	case in.Err != nil && in.Err != io.EOF:
 		return fmt.Errorf("the base backup was interrupted: %w", in.Err)
 	case err != nil:
-		return fmt.Errorf("unpack the base backup: %w: %s", err, proc.Result{Output: out}.LastLine())
+		return fmt.Errorf("unpack the base backup: %w", err)
 	}
 	return nil
 }

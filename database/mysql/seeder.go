@@ -180,12 +180,10 @@ func (s *seeder) Replace(ctx context.Context, from io.Reader) error {
 		if err := swap.Prepare(local.Layout{Bytes: h.Bytes}); err != nil {
 			return err
 		}
-		return swap.InFresh(func(dir *os.Root) error {
-			if err := unpack(gauge.Reader(ctx, from, local.ReceivingBackup, h.Bytes), dir); err != nil {
-				return fmt.Errorf("receive the base backup: %w", cmp.Or(context.Cause(ctx), err))
-			}
-			return s.files.prepareFirstStart(dir)
-		})
+		if err := swap.Untar(ctx, gauge.Reader(ctx, from, local.ReceivingBackup, h.Bytes)); err != nil {
+			return err
+		}
+		return swap.InFresh(s.files.prepareFirstStart)
 	}
 	err := mysqlbase.NameVersions(ctx, s.host, &h.Version, func() error {
 		return s.host.Rebuilder.Replace(ctx, s.server, swap, fill)
@@ -255,39 +253,6 @@ func pack(dir fs.FS, h header, to io.Writer) error {
 		return err
 	}
 	return out.Close()
-}
-
-// unpack fills a directory from such a stream, after its header.
-func unpack(from io.Reader, dir *os.Root) error {
-	in := &local.Unframed{From: from}
-	for archive := tar.NewReader(in); ; {
-		entry, err := archive.Next()
-		if err == io.EOF {
-			_, err := io.Copy(io.Discard, in) // fails unless the sender ended the stream
-			return err
-		}
-		if err != nil {
-			return err
-		}
-		if err := extract(archive, entry, dir); err != nil {
-			return err
-		}
-	}
-}
-
-func extract(from io.Reader, entry *tar.Header, dir *os.Root) error {
-	switch {
-	case !filepath.IsLocal(entry.Name) || entry.Typeflag != tar.TypeDir && entry.Typeflag != tar.TypeReg:
-		return fmt.Errorf("%q is not a valid file of a data directory", entry.Name)
-	case entry.Typeflag == tar.TypeDir:
-		return dir.Mkdir(filepath.Clean(entry.Name), 0o750)
-	}
-	file, err := dir.OpenFile(entry.Name, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o640)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(file, from)
-	return errors.Join(err, file.Close()) // the rebuild syncs all files before it stops the server
 }
 
 func (s *seeder) Describe(ctx context.Context) (any, error) {

@@ -55,8 +55,8 @@ func (pg *instance) endpoint() pgsql.Endpoint {
 
 func (pg *instance) runs() bool { return pg.postmaster().Runs() || len(pg.kernel().Working()) > 0 }
 
-// ownFiles are the files in the data directory that belong to this node. pg_rewind and
-// pg_basebackup would replace them with the primary's.
+// ownFiles are the files in the data directory that belong to this node. pg_rewind and a
+// base backup would replace them with the primary's.
 var ownFiles = []string{"*.conf", "*.crt", "*.key", "*.pem"}
 
 // exchange replaces the data directory. It keeps this node's configuration files, and leaves the

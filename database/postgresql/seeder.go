@@ -21,8 +21,6 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/basebackup"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
-	"github.com/solevip/solevip/internal/host/proc"
-	"github.com/solevip/solevip/internal/text/mask"
 )
 
 // seeder sends base backups, and replaces the data with one or with the operator's backup.
@@ -54,28 +52,6 @@ func (s *seeder) Send(ctx context.Context, to io.Writer) error {
 		return err
 	}
 	failpoint.Reach("postgresql.send.header-sent")
-	if len(h.Spaces) > 0 {
-		return s.sendSpaces(ctx, h.Version, to)
-	}
-	out := &local.Framed{To: to}
-	command := s.pg.programs.Command("pg_basebackup", out, "--pgdata=-", "--format=tar", "--wal-method=fetch", "--checkpoint=fast", "--no-password",
-		"--host="+s.pg.o.Socket, fmt.Sprintf("--port=%d", s.pg.o.Port), "--username="+s.pg.o.User)
-	if s.pg.o.Password != "" {
-		command.Env = append(command.Env, "PGPASSWORD="+s.pg.o.Password)
-	}
-	result, err := proc.Run(ctx, command)
-	switch {
-	case out.Err != nil:
-		return fmt.Errorf("send the base backup: %w", out.Err)
-	case err != nil:
-		return fmt.Errorf("take the base backup: %w", err)
-	case result.Code != 0:
-		return fmt.Errorf("take the base backup: pg_basebackup ended with status %d: %s", result.Code, mask.Secrets(result.LastLine(), []string{s.pg.o.Password}))
-	}
-	return out.Close()
-}
-
-func (s *seeder) sendSpaces(ctx context.Context, version string, to io.Writer) error {
 	config, err := s.pg.endpoint().ReplicationConfig()
 	if err != nil {
 		return err
@@ -83,7 +59,7 @@ func (s *seeder) sendSpaces(ctx context.Context, version string, to io.Writer) e
 	conn, err := pgconn.ConnectConfig(ctx, config)
 	if err == nil {
 		defer conn.Conn().Close()
-		err = basebackup.Send(ctx, conn, version, to)
+		err = basebackup.Send(ctx, conn, h, to)
 	}
 	if err != nil {
 		return fmt.Errorf("take the base backup: %w", err)

@@ -6,6 +6,8 @@
 package transfer
 
 import (
+	"bufio"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -131,8 +133,10 @@ func (s *Service) give(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Trailer", errorTrailer)
 	log := s.o.Log.With("group", group, "to", who)
 	log.Info("sending a base backup")
-	out := &counted{to: w}
-	err = s.o.Send(r.Context(), group, out)
+	out := &counted{to: w, buffer: bufio.NewWriterSize(w, bufferLength)}
+	if err = s.o.Send(r.Context(), group, out); out.n > 0 {
+		err = cmp.Or(err, out.buffer.Flush())
+	}
 	switch {
 	case err == nil:
 		log.Info("base backup sent", "bytes", out.n)
@@ -148,23 +152,30 @@ func (s *Service) give(w http.ResponseWriter, r *http.Request) {
 // server still prepares the rest.
 const headerLength = 4096
 
+// bufferLength is how much is collected after that. Each small write would get a TLS record and a
+// system call of its own.
+const bufferLength = 256 << 10
+
 // counted counts what is written.
 type counted struct {
-	to http.ResponseWriter
-	n  int64
+	to     http.ResponseWriter
+	buffer *bufio.Writer // for to
+	n      int64
 }
 
 func (c *counted) Write(b []byte) (int, error) {
-	n, err := c.to.Write(b)
-	if flusher, can := c.to.(http.Flusher); can && c.n < headerLength {
-		flusher.Flush()
+	n, err := c.buffer.Write(b)
+	if err == nil && c.n < headerLength {
+		err = c.Flush()
 	}
 	c.n += int64(n)
 	return n, err
 }
 
 // Flush sends what was written.
-func (c *counted) Flush() error { return http.NewResponseController(c.to).Flush() }
+func (c *counted) Flush() error {
+	return cmp.Or(c.buffer.Flush(), http.NewResponseController(c.to).Flush())
+}
 
 // Get asks a node for a copy of a group's data. Whoever reads it closes it.
 func (s *Service) Get(ctx context.Context, node, group string) (io.ReadCloser, error) {

@@ -2,6 +2,7 @@ package basebackup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -13,11 +14,11 @@ import (
 	"github.com/solevip/solevip/database/local"
 )
 
-// Send writes the archives of a server with tablespaces, over a connection for replication.
-// pg_basebackup can write only one archive to a pipe. The chapter "Streaming Replication Protocol"
-// of PostgreSQL's manual describes the answer, which changed with version 15.
-func Send(ctx context.Context, conn *pgconn.PgConn, version string, to io.Writer) error {
-	s := sender{to: to, separate: version == "13" || version == "14"}
+// Send writes the archives that follow a header, over a connection for replication. The chapter
+// "Streaming Replication Protocol" of PostgreSQL's manual describes the answer, which changed with
+// version 15.
+func Send(ctx context.Context, conn *pgconn.PgConn, h Header, to io.Writer) error {
+	s := sender{to: to, named: len(h.Spaces) > 0, separate: h.Version == "13" || h.Version == "14"}
 	command := "BASE_BACKUP (LABEL 'solevip', CHECKPOINT 'fast', WAL, WAIT false)"
 	if s.separate {
 		command = "BASE_BACKUP LABEL 'solevip' FAST WAL NOWAIT"
@@ -26,10 +27,12 @@ func Send(ctx context.Context, conn *pgconn.PgConn, version string, to io.Writer
 	if err := conn.Frontend().Flush(); err != nil {
 		return err
 	}
+	// A context for each message would cost more than the message.
+	defer context.AfterFunc(ctx, func() { conn.Conn().Close() })()
 	for {
-		message, err := conn.ReceiveMessage(ctx)
+		message, err := conn.ReceiveMessage(context.Background())
 		if err != nil {
-			return err
+			return cmp.Or(context.Cause(ctx), err)
 		}
 		switch m := message.(type) {
 		case *pgproto3.ErrorResponse:
@@ -54,7 +57,8 @@ func Send(ctx context.Context, conn *pgconn.PgConn, version string, to io.Writer
 }
 
 type sender struct {
-	to io.Writer
+	to    io.Writer
+	named bool // each archive follows its name
 	// separate says that each archive has a COPY of its own, and lacks the empty blocks at its end.
 	separate bool
 	spaces   []string // whose archives are still to come, in order; the data directory is last
@@ -82,11 +86,17 @@ func (s *sender) next() error {
 	if len(s.spaces) == 0 {
 		return errors.New("the server sent more archives than it has tablespaces")
 	}
+	if !s.named && len(s.spaces) > 1 {
+		return errNewSpace
+	}
 	if err := s.end(); err != nil {
 		return err
 	}
 	id := s.spaces[0]
 	s.spaces, s.archive = s.spaces[1:], &local.Framed{To: s.to}
+	if !s.named {
+		return nil
+	}
 	return json.NewEncoder(s.archive).Encode(id)
 }
 

@@ -1,6 +1,6 @@
-// Package basebackup carries a copy of a PostgreSQL server: it reads a base backup with tablespaces
-// from the server, unpacks a stream into an exchange, and makes a data directory of what a backup
-// tool has left. It doesn't stop or start a server.
+// Package basebackup carries a copy of a PostgreSQL server: it reads a base backup from the server,
+// unpacks a stream into an exchange, and makes a data directory of what a backup tool has left. It
+// doesn't stop or start a server.
 //
 // A stream is a [Header] and one tar archive. With tablespaces, the header is followed by a name and
 // an archive for each of them, and at last for the data directory, whose name is empty.
@@ -12,7 +12,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -31,6 +30,8 @@ type Header struct {
 
 // withSpaces ends the version in a stream with tablespaces. It is part of the stream's format.
 const withSpaces = " with tablespaces"
+
+var errNewSpace = errors.New("a tablespace was created just as the base backup began; try again")
 
 // Layout is what the data need on a node's disks.
 func (h Header) Layout() local.Layout {
@@ -56,10 +57,6 @@ func (h Header) Fits(data string) error {
 
 // Unpack writes a stream to where the new data of an exchange wait.
 func Unpack(ctx context.Context, swap local.Exchange, from io.Reader) error {
-	program, err := exec.LookPath("tar")
-	if err != nil {
-		return err
-	}
 	var h Header
 	if err := local.ReadHeader(from, &h); err != nil {
 		return err
@@ -72,7 +69,6 @@ func Unpack(ctx context.Context, swap local.Exchange, from io.Reader) error {
 		return err
 	}
 	from = gauge.Reader(ctx, from, local.ReceivingBackup, h.Bytes)
-	into := func(dir string) error { return swap.Unpack(ctx, from, program, "-x", "-f", "-", "-C", dir) }
 	for len(h.Spaces) > 0 {
 		var id string
 		if err := local.ReadHeader(from, &id); err != nil {
@@ -82,11 +78,11 @@ func Unpack(ctx context.Context, swap local.Exchange, from io.Reader) error {
 		}
 		i := slices.IndexFunc(h.Spaces, func(s local.Space) bool { return s.ID == id })
 		if i < 0 {
-			return errors.New("a tablespace was created just as the base backup began; try again")
+			return errNewSpace
 		}
-		if err := into(swap.Staged(h.Spaces[i])); err != nil {
+		if err := swap.UntarSpace(ctx, from, h.Spaces[i]); err != nil {
 			return err
 		}
 	}
-	return into(swap.Fresh())
+	return swap.Untar(ctx, from)
 }

@@ -34,7 +34,7 @@ func TestMissingProgramsAreNamed(t *testing.T) {
 	for _, p := range s.Missing() {
 		got += p.Text + "; " + p.Advice() + "\n"
 	}
-	for _, want := range []string{"pg_waldump is missing", "postgresql-contrib", "pg_rewind", "pg_basebackup"} {
+	for _, want := range []string{"pg_waldump is missing", "postgresql-contrib", "pg_rewind"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in\n%s", want, got)
 		}

@@ -150,8 +150,6 @@ func (p *Programs) Needed() []setup.Program {
 	return []setup.Program{
 		{Path: filepath.Join(dir, "pg_waldump"), Packages: "postgresql-contrib (postgresql-VERSION on Debian)", Without: "a crashed primary can't rejoin as a standby"},
 		{Path: filepath.Join(dir, "pg_rewind"), Packages: "postgresql-server (postgresql-VERSION on Debian)", Without: "a primary that crashed needs a rebuild"},
-		{Path: filepath.Join(dir, "pg_basebackup"), Packages: "postgresql-server (postgresql-client-VERSION on Debian)", Without: "no base backup can be sent"},
-		{Path: "tar", Packages: "tar", Without: "no base backup can be received", Receives: true},
 	}
 }
 
