@@ -1,12 +1,15 @@
 #!/bin/sh
 # Gets what the lab's virtual machines need: qemu, and the kernels of the Debian releases that are
 # named as arguments (default: bookworm). Kernels are unpacked into a cache folder, not installed.
-# It also makes a disk with Debian 12, systemd, an NFS server and Redis.
+# It also makes a disk with Debian 12, systemd, an NFS server and Redis. With --apparmor as the first
+# argument, it makes another disk with AppArmor and the MySQL of Debian unstable.
 set -eu
 . "$(dirname "$0")/setup-common.sh"
 
 scripts=$(realpath "$(dirname "$0")")
 folder=${SOLEVIP_MACHINES:-$cache/machines}
+apparmor=
+[ "${1:-}" != --apparmor ] || { apparmor=yes; shift; }
 
 [ "$(uname -sm)" = "Linux x86_64" ] || fail "virtual machines need Linux on x86-64"
 need_root "virtual machines"
@@ -73,22 +76,31 @@ for release in "${@:-bookworm}"; do
 	mv kernel "$folder/$release"
 done
 
-# The disk has the files of the lab with systemd. What would only keep an emulated processor busy
-# is masked. So is the cleaning of /tmp, where a guest may have a directory of the host.
-[ ! -e "$folder/system.ext4" ] || exit 0
-"$scripts/setup-systemd.sh" storage
-[ -d "$cache/systemd-lab/storage" ] || exit 0 # it has said why
-echo "setup: making the disk $folder/system.ext4"
-cd "$work"
-mkdir -m 755 upper scratch root
-quietly unshare --mount sh -ec '
-	mount -t overlay overlay -o "lowerdir=$0/storage:$0/base,upperdir=upper,workdir=scratch" root
-	rm -rf root/etc/hostname root/var/cache/apt root/var/lib/apt/lists root/usr/share/doc root/usr/share/locale
-	: >root/etc/resolv.conf
-	for unit in timers.target getty.target ssh.service cron.service e2scrub_reap.service; do
-		ln -s /dev/null root/etc/systemd/system/$unit
-	done
-	ln -s /dev/null root/etc/tmpfiles.d/tmp.conf
-	mkfs.ext4 -q -d root system.ext4 1G' "$cache/systemd-lab"
-sync system.ext4
-mv system.ext4 "$folder"
+# make_disk NAME SIZE LAYER... makes a disk of layers of the lab with systemd, the top one first. What
+# would only keep an emulated processor busy is masked. So is all that cleans or covers /tmp, where a
+# guest may have a directory of the host.
+make_disk() {
+	disk=$1.ext4 size=$2
+	shift 2
+	[ ! -e "$folder/$disk" ] || return 0
+	"$scripts/setup-systemd.sh" "$1"
+	echo "setup: making the disk $folder/$disk"
+	cd "$(mktemp -d "$work/disk.XXXXXX")"
+	mkdir -m 755 upper scratch root
+	lower=
+	for layer in "$@" base; do lower=$lower:$cache/systemd-lab/$layer; done
+	quietly unshare --mount sh -ec '
+		mount -t overlay overlay -o "lowerdir=$0,upperdir=upper,workdir=scratch" root
+		rm -rf root/etc/hostname root/var/cache/apt root/var/lib/apt/lists root/usr/share/doc root/usr/share/locale
+		: >root/etc/resolv.conf
+		for unit in timers.target getty.target ssh.service cron.service e2scrub_reap.service tmp.mount; do
+			ln -s /dev/null root/etc/systemd/system/$unit
+		done
+		ln -sf /dev/null root/etc/tmpfiles.d/tmp.conf
+		mkfs.ext4 -q -d root "$1" "$2"' "${lower#:}" "$disk" "$size"
+	sync "$disk"
+	mv "$disk" "$folder"
+}
+
+make_disk system 1G storage
+[ -z "$apparmor" ] || make_disk apparmor 4G apparmor mysql

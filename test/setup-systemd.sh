@@ -1,7 +1,7 @@
 #!/bin/sh
 # Makes the disks of the lab with systemd, once: a Debian 12 in "base", and a layer on top of it for
-# each kind that is named as an argument (default: all but storage and upgrades). A folder gets its
-# name only when it is whole, so an interrupted run leaves nothing that the next one trusts.
+# each kind that is named as an argument (default: all but storage, apparmor and upgrades). A folder
+# gets its name only when it is whole, so an interrupted run leaves nothing that the next one trusts.
 set -eu
 umask 022
 . "$(dirname "$0")/setup-common.sh"
@@ -118,6 +118,16 @@ make_new_ansible() {
 		rm -r debs' ansible-core python3-jinja2 python3-markupsafe
 }
 
+# make_apparmor adds what a virtual machine needs to enforce the profile of MySQL's package. The
+# hundred other profiles go, because an emulated processor would compile them all.
+make_apparmor() {
+	record apparmor "suites=trixie $newer_debian"'
+		get install -y --download-only --no-install-recommends -t trixie "$@"
+		chroot . sh -ec "apt-get install -y -o Dpkg::Options::=--force-unsafe-io /debs/*.deb"
+		find etc/apparmor.d -maxdepth 1 -type f ! -name usr.sbin.mysqld -delete
+		rm -r debs var/lib/mysql/*.pem # each machine makes keys of its own' udev kmod apparmor
+}
+
 need_root "the lab with systemd"
 [ "$(system)" = debian ] || [ -n "${SOLEVIP_DEBIAN_MIRROR:-}" ] || [ -d "$folder/base" ] ||
 	fail "this system is not Debian; set SOLEVIP_DEBIAN_MIRROR to the URL of a Debian mirror"
@@ -140,6 +150,7 @@ for kind; do
 		(below=postgresql && make_upgrade postgresql-17 postgresql-17)
 		;;
 	storage) make_layer storage udev kmod nfs-kernel-server redis-server ;; # for setup-machines.sh
+	apparmor) make_mysql; (below=mysql && make_apparmor) ;; # for setup-machines.sh
 	firewalls) (later="firewalld ufw iptables-persistent" && make_layer firewalls iptables python3-firewall) ;; # they exclude each other
 	ansible) make_layer ansible ansible-core ;;
 	ansible-2.19)

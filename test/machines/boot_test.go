@@ -42,7 +42,11 @@ func (c cluster) awaitSoundSystems(nodes ...string) error {
 // checkSystem waits for the boot, and checks the units that the tests need. The state of the whole
 // system would not do: a unit that systemd keeps restarting doesn't count as failed.
 func (c cluster) checkSystem(node string) error {
-	_, err := c.RunOn(c.ctx(), node, "sh", "-c", `for unit in systemd-udevd dbus nfs-server redis-server; do
+	units := "nfs-server redis-server"
+	if c.AppArmor {
+		units = "apparmor mysql"
+	}
+	_, err := c.RunOn(c.ctx(), node, "sh", "-c", `for unit in systemd-udevd dbus `+units+`; do
 		systemctl is-active --quiet $unit || { journalctl --boot --unit=$unit | head -n 30 >&2; exit 1; }
 	done`)
 	return err

@@ -52,6 +52,7 @@ type cluster struct {
 	*lab.Lab
 	t        *testing.T
 	observer *lab.Observer
+	patience time.Duration
 }
 
 // newCluster makes a lab whose machines are still off. At the end of the test it checks that solevip
@@ -78,7 +79,7 @@ func newUnobservedCluster(t *testing.T, o lab.Options) cluster {
 	for _, err := range []error{o.Kernel.Available(), lab.Available(o.Program)} {
 		need.Available(t, err)
 	}
-	c := cluster{t: t}
+	c := cluster{t: t, patience: patience}
 	c.must(build())
 	o.Name = fmt.Sprintf("m%d", os.Getpid())
 	o.Dir = filepath.Join(binaries, o.Name)
@@ -108,7 +109,7 @@ func (c cluster) printLogs() {
 
 // story runs a subtest on the same machines, because boots are expensive. A failure ends them all.
 func (c cluster) story(name string, play func(cluster)) {
-	if !c.t.Run(name, func(t *testing.T) { play(cluster{c.Lab, t, c.observer}) }) {
+	if !c.t.Run(name, func(t *testing.T) { play(cluster{c.Lab, t, c.observer, c.patience}) }) {
 		c.t.FailNow()
 	}
 }
@@ -121,7 +122,7 @@ func (c cluster) must(err error) {
 }
 
 func (c cluster) ctx() context.Context {
-	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(c.t.Context(), c.patience)
 	c.t.Cleanup(cancel)
 	return ctx
 }
@@ -142,7 +143,7 @@ func (c cluster) eventually(check func() error) {
 	ctx := c.ctx()
 	for err := check(); err != nil; err = check() {
 		if ctx.Err() != nil {
-			c.t.Fatalf("after %v: %v", patience, err)
+			c.t.Fatalf("after %v: %v", c.patience, err)
 		}
 		time.Sleep(500 * time.Millisecond)
 	}

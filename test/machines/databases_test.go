@@ -158,14 +158,18 @@ skip_name_resolve
 		},
 		start:   "rm -f /srv/socket.lock; setsid " + kind + "d --defaults-file=/srv/my.cnf",
 		pidFile: "/srv/pid", stop: "TERM", client: kind + " --no-defaults -u root -S /srv/socket -e",
-		schema: []string{"CREATE DATABASE shop; CREATE TABLE shop.orders (id bigint PRIMARY KEY); CREATE USER app; GRANT SELECT, INSERT ON shop.* TO app; SET GLOBAL read_only = OFF"},
-		connect: func(dial dialFunc) (driver.Connector, error) {
-			config := mysql.NewConfig()
-			config.User, config.DialFunc, config.Logger = "app", dial, &mysql.NopLogger{}
-			return mysql.NewConnector(config)
-		},
+		schema: []string{createShop + "; SET GLOBAL read_only = OFF"}, connect: connectMySQL,
 		session: "SELECT CONNECTION_ID()", cancel: "KILL QUERY %d",
 	}
+}
+
+const createShop = "CREATE DATABASE shop; CREATE TABLE shop.orders (id bigint PRIMARY KEY); " +
+	"CREATE USER app; GRANT SELECT, INSERT ON shop.* TO app"
+
+func connectMySQL(dial dialFunc) (driver.Connector, error) {
+	config := mysql.NewConfig()
+	config.User, config.DialFunc, config.Logger = "app", dial, &mysql.NopLogger{}
+	return mysql.NewConnector(config)
 }
 
 // onHost runs a script on a machine's own directories before its boot, without the cost of emulation.
@@ -178,7 +182,8 @@ func (c cluster) onHost(node, script string) {
 func newDatabaseCluster(t *testing.T, s server) cluster {
 	c := newUnobservedCluster(t, lab.Options{
 		Protection: "lease", TTL: 8 * time.Second, RealServers: true, OwnDirs: []string{"/srv"},
-		OnlyGuest: "db1", MemoryMB: 2048, HostDirs: slices.Compact(append([]string{"/usr"}, s.hostDirs...)),
+		OnlyGuests: []string{"db1"}, MemoryMB: 2048,
+		HostDirs: slices.Compact(append([]string{"/usr"}, s.hostDirs...)),
 		Group: []string{
 			fmt.Sprintf("database: {%s, port: %d, data: /srv/data, control: /srv/control, alone_after: 30s, down_after: 60s}", s.mapping, serverPort),
 			fmt.Sprint("node_port: ", nodePort),
@@ -207,10 +212,15 @@ func newDatabaseCluster(t *testing.T, s server) cluster {
 	return c
 }
 
-// awaitPair waits until the standby may take over, and returns the primary.
+// awaitPair waits until the standby may take over, and returns the primary. It asks a node that is
+// no guest, because the command would keep an emulated processor busy.
 func (c cluster) awaitPair() string {
 	c.t.Helper()
-	return lab.GroupOf(c.awaitStatus("db2", func(s api.Status) bool {
+	asked := "db2"
+	if slices.Contains(c.OnlyGuests, asked) {
+		asked = "arb"
+	}
+	return lab.GroupOf(c.awaitStatus(asked, func(s api.Status) bool {
 		db := lab.GroupOf(s).Database
 		return db != nil && slices.ContainsFunc(db.Nodes, func(n api.DatabaseNode) bool { return n.Node == db.Standby && n.MayTakeOver })
 	})).Database.Primary

@@ -18,7 +18,7 @@ var (
 	clusters     = []string{"test/netns", "test/db", "test/systemd"}
 )
 
-const guests, majorUpgrades = "^TestGuest", "^TestMajorUpgrade"
+const guests, appArmor, majorUpgrades = "^TestGuest", "^TestGuestsWithAppArmor$", "^TestMajorUpgrade"
 
 var quick = suite{
 	name: "quick", about: "the tests that need only Go; nothing is installed", level: tier.LevelQuick,
@@ -106,8 +106,11 @@ func parts() []suite {
 	}
 	for _, kernel := range []string{"bookworm", "trixie"} {
 		all = append(all, part("kernel-"+kernel, "virtual machines with the kernel of Debian "+kernel, []string{"setup-machines.sh " + kernel, "setup-mysql.sh"},
-			step{packages: everyPackage, only: guests, flags: "-p=1", env: []string{"SOLEVIP_KERNEL=" + kernel}}))
+			step{packages: everyPackage, only: guests, without: appArmor, flags: "-p=1",
+				env: []string{"SOLEVIP_KERNEL=" + kernel}}))
 	}
+	all = append(all, part("apparmor", "a MySQL pair under its package's AppArmor profile, in virtual machines",
+		[]string{"setup-machines.sh --apparmor"}, step{packages: []string{"test/machines"}, only: appArmor}))
 	for _, kind := range dbkind.Names() {
 		all = append(all, part("db-"+kind, "all failure scenarios with "+kind, mysql,
 			step{packages: db, flags: "-parallel=3 -db.all -db.kind=" + kind}))

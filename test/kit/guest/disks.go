@@ -7,10 +7,17 @@ import (
 )
 
 // SystemDisk finds the disk with Debian 12, systemd, an NFS server and Redis, or says what to do.
-func SystemDisk() (string, error) {
-	path := filepath.Join(cacheDir(), "system.ext4")
+func SystemDisk() (string, error) { return findDisk("system.ext4", "test/setup-machines.sh") }
+
+// AppArmorDisk is like [SystemDisk], with AppArmor and the MySQL package of Debian unstable.
+func AppArmorDisk() (string, error) {
+	return findDisk("apparmor.ext4", "test/setup-machines.sh --apparmor")
+}
+
+func findDisk(name, setup string) (string, error) {
+	path := filepath.Join(cacheDir(), name)
 	if _, err := os.Stat(path); err != nil {
-		return "", fmt.Errorf("no disk with systemd (%w): run `test/setup-machines.sh`", err)
+		return "", fmt.Errorf("no disk with systemd (%w): run `%s`", err, setup)
 	}
 	return filepath.Abs(path)
 }

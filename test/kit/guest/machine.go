@@ -25,6 +25,7 @@ type Machine struct {
 	System   string           // in place of Disk: it boots systemd from its own copy of this [SystemDisk]
 	SAN      []string         // files that other guests may have as disks too: /dev/disk/by-id/virtio-BASENAME
 	HostDirs []string         // directories with programs, such as /usr, that it reads from the host; it then has the host's users and PATH
+	AppArmor bool             // its kernel enforces the profiles that are loaded: see [Machine.Denials]
 	MemoryMB int              // 512 unless given
 	MAC      net.HardwareAddr // of its network card, if it has one
 }
@@ -39,7 +40,8 @@ const (
 	hardware = "-accel tcg,tb-size=384 -cpu qemu64,+rdrand,-cx16 -nodefaults -no-user-config -display none " +
 		"-device i6300esb -action watchdog=reset"
 	kernelOptions = "console=ttyS0 loglevel=4 no_timer_check tsc=reliable mitigations=off cryptomgr.notests " +
-		"norandmaps init_on_alloc=0 nowatchdog lsm=capability initcall_blacklist=tracer_init_tracefs,trace_eval_init,init_kprobe_trace,ftrace_check_for_weak_functions"
+		"norandmaps init_on_alloc=0 nowatchdog " +
+		"initcall_blacklist=tracer_init_tracefs,trace_eval_init,init_kprobe_trace,ftrace_check_for_weak_functions"
 )
 
 // systemdOptions put the reason of a unit's failure on the console. Nobody logs in, so logind is
@@ -61,7 +63,8 @@ func (m Machine) Prepare(tap *os.File) (*exec.Cmd, error) {
 	cmd.Dir, cmd.SysProcAttr = m.Dir, &syscall.SysProcAttr{Setsid: true}
 	cmd.Args = append(cmd.Args, strings.Fields(hardware)...)
 	cmd.Args = append(cmd.Args, "-m", strconv.Itoa(cmp.Or(m.MemoryMB, 512)),
-		"-kernel", m.Kernel, "-initrd", m.Initramfs, "-append", kernelOptions+clockOption()+systemdOptions+" shared="+m.Shared+" dir="+m.Dir,
+		"-kernel", m.Kernel, "-initrd", m.Initramfs,
+		"-append", kernelOptions+m.securityOptions()+clockOption()+systemdOptions+" shared="+m.Shared+" dir="+m.Dir,
 		"-serial", "stdio", "-serial", "pipe:jobs", "-qmp", "unix:monitor,server=on,wait=off",
 		"-virtfs", "local,mount_tag=modules,security_model=none,readonly=on,path="+m.Modules,
 		"-virtfs", "local,mount_tag=shared,security_model=none,multidevs=remap,path="+m.Shared)

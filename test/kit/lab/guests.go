@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -21,7 +22,7 @@ import (
 func (o Options) Virtual() bool { return o.Kernel != "" }
 
 func (o Options) isGuest(part string) bool {
-	return o.Virtual() && isMachine(part) && (o.OnlyGuest == "" || o.OnlyGuest == part)
+	return o.Virtual() && isMachine(part) && (len(o.OnlyGuests) == 0 || slices.Contains(o.OnlyGuests, part))
 }
 
 // guestPatience limits a step in a guest when the caller gives no context. It may include a boot.
@@ -62,7 +63,7 @@ func (l *Lab) Guest(node string) guest.Machine {
 		boot += fmt.Sprintf(guestOwnDir, guest.Quote(l.Own(node, dir)), guest.Quote(dir))
 	}
 	m := guest.Machine{Image: l.Image, Shared: l.Dir, Dir: l.path(node), Boot: boot, System: l.System, MAC: macOf(n.Addr)}
-	m.HostDirs, m.MemoryMB = l.HostDirs, l.MemoryMB
+	m.HostDirs, m.MemoryMB, m.AppArmor = l.HostDirs, l.MemoryMB, l.AppArmor
 	if l.System == "" {
 		m.Disk, m.Boot = true, boot+l.guestStart(n)
 	}

@@ -93,7 +93,8 @@ type Options struct {
 	Image       guest.Image  `json:"image"`        // what guests boot from; Create fills it in
 	System      string       `json:"system"`       // guests boot systemd from this disk, and the caller installs the daemon
 	SAN         []string     `json:"san"`          // files that all members, which must be guests, have as disks
-	OnlyGuest   string       `json:"only_guest"`   // only this machine is a guest, and the others are namespaces
+	OnlyGuests  []string     `json:"only_guests"`  // only these machines are guests; the others are namespaces
+	AppArmor    bool         `json:"apparmor"`     // see [guest.Machine]
 	HostDirs    []string     `json:"host_dirs"`    // see [guest.Machine]
 	MemoryMB    int          `json:"memory_mb"`    // of each guest
 	Watchdog    bool         `json:"watchdog"`     // the members, which must be guests, use their hardware watchdog
