@@ -1,6 +1,8 @@
 package local
 
 import (
+	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -27,7 +29,7 @@ func (e Exchange) Unpack(ctx context.Context, from io.Reader, program string, ar
 		}
 	}
 	in := &Unframed{From: from}
-	cmd.Dir, cmd.Env, cmd.Stdin, cmd.WaitDelay = "/", proc.Env(), in, time.Second
+	cmd.Dir, cmd.Env, cmd.Stdin, cmd.WaitDelay = "/", proc.Env(), bulkInput{in}, time.Second
 	out, err := cmd.CombinedOutput()
 	if err == nil {
 		_, err = io.Copy(io.Discard, in) // what comes after the archive's end
@@ -35,6 +37,19 @@ func (e Exchange) Unpack(ctx context.Context, from io.Reader, program string, ar
 		err = fmt.Errorf("%w: %s", err, proc.Result{Output: out}.LastLine())
 	}
 	return explainUnpacking(ctx, in, err)
+}
+
+// bulkInput is a long stream for a program's standard input.
+type bulkInput struct{ io.Reader }
+
+// WriteTo widens the program's pipe, and fills it in large pieces.
+func (in bulkInput) WriteTo(to io.Writer) (int64, error) {
+	if pipe, is := to.(*os.File); is {
+		proc.Widen(pipe)
+	}
+	buffer := bufio.NewWriterSize(struct{ io.Writer }{to}, copyBuffer) // a file's ReadFrom would bypass it
+	n, err := buffer.ReadFrom(in.Reader)
+	return n, cmp.Or(err, buffer.Flush())
 }
 
 // explainUnpacking names the first cause, since a stream that breaks off also fails its reader.

@@ -14,9 +14,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// CopyBuffer is the size of the pieces in which a base backup is read and written. They fit a
+// copyBuffer is the size of the pieces in which a base backup is read and written. They fit a
 // processor's cache, and need few system calls.
-const CopyBuffer = 256 << 10
+const copyBuffer = 256 << 10
 
 // writeBehind is how much of a file is written before the disk is told to begin with it.
 const writeBehind = 8 << 20
@@ -38,7 +38,7 @@ func (e Exchange) UntarSpace(ctx context.Context, from io.Reader, s Space) error
 func (e Exchange) untar(ctx context.Context, from io.Reader, dir string) error {
 	in := &Unframed{From: from}
 	err := e.tree().AsUser(dir, func(root *os.Root) error {
-		x := extractor{root: root, links: e.Spaces, buffer: make([]byte, CopyBuffer)}
+		x := extractor{root: root, links: e.Spaces, buffer: make([]byte, copyBuffer)}
 		return x.extractAll(ctx, tar.NewReader(in))
 	})
 	if err == nil {

@@ -43,7 +43,7 @@ func newEmptyExchange(t *testing.T) Exchange {
 }
 
 func TestUntarWritesEachByte(t *testing.T) {
-	large := make([]byte, writeBehind+CopyBuffer+1)
+	large := make([]byte, writeBehind+copyBuffer+1)
 	_, err := rand.NewChaCha8([32]byte{}).Read(large)
 	must(t, err)
 	files := map[string][]byte{"empty": nil, "spaces/small": []byte("row"), "large": large}

@@ -35,6 +35,17 @@ func newOutputPipe(w io.Writer) (*outputPipe, error) {
 	return p, nil
 }
 
+// widePipe is the most that the kernel lets any user's pipe hold by default; see pipe(7).
+const widePipe = 1 << 20
+
+// Widen enlarges a pipe for a long stream, so that its two ends seldom wait for each other. A
+// refusal only costs time.
+func Widen(pipe *os.File) {
+	if raw, err := pipe.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { _, _ = unix.FcntlInt(fd, unix.F_SETPIPE_SZ, widePipe) })
+	}
+}
+
 // copyTo copies until the pipe's end, or until its deadline and then what the pipe holds.
 func (p *outputPipe) copyTo(w io.Writer) error {
 	buf := make([]byte, 32<<10)
@@ -51,6 +62,10 @@ func (p *outputPipe) copyTo(w io.Writer) error {
 		}
 		if _, err := w.Write(buf[:n]); err != nil {
 			return err
+		}
+		if n == len(buf) && n < widePipe/4 { // the program writes faster than this reads
+			Widen(p.from)
+			buf = make([]byte, widePipe/4)
 		}
 	}
 }
