@@ -68,6 +68,10 @@ var builtPackage = sync.OnceValues(func() ([]byte, error) {
 	if path := os.Getenv("SOLEVIP_DEB"); path != "" {
 		return os.ReadFile(path)
 	}
+	return buildPackage("deb")
+})
+
+func buildPackage(format string) ([]byte, error) {
 	dist, err := os.MkdirTemp("", "solevip-packages")
 	if err != nil {
 		return nil, err
@@ -76,12 +80,12 @@ var builtPackage = sync.OnceValues(func() ([]byte, error) {
 	build := exec.Command("../../packaging/packages.sh")
 	build.Env = append(os.Environ(), "DIST="+dist)
 	out, err := build.CombinedOutput()
-	found, _ := filepath.Glob(filepath.Join(dist, "solevip_*.deb"))
+	found, _ := filepath.Glob(filepath.Join(dist, "*."+format))
 	if err != nil || len(found) != 1 {
 		return nil, fmt.Errorf("packages %v: %v\n%s", found, err, out)
 	}
 	return os.ReadFile(found[0])
-})
+}
 
 // sites counts the labs of this process, to name their directories.
 var sites atomic.Int32

@@ -49,16 +49,21 @@ func (r Release) Build(parent string) (string, error) {
 }
 
 // Deb builds the release's .deb with its own script. Release 0.1.0 had no package.
-func (r Release) Deb() ([]byte, error) {
+func (r Release) Deb() ([]byte, error) { return r.buildPackage("deb") }
+
+// RPM is like [Release.Deb].
+func (r Release) RPM() ([]byte, error) { return r.buildPackage("rpm") }
+
+func (r Release) buildPackage(format string) ([]byte, error) {
 	dir, err := os.MkdirTemp("", "solevip-release")
 	if err != nil {
 		return nil, err
 	}
 	defer os.RemoveAll(dir)
 	const script = `git clone -q --shared --no-checkout "$(git rev-parse --show-toplevel)" "$0"
-		cd "$0"; git checkout -q "$1"; DIST=dist packaging/packages.sh; mv dist/solevip_*.deb built.deb`
-	if out, err := exec.Command("sh", "-ec", script, dir, r.Commit).CombinedOutput(); err != nil {
+		cd "$0"; git checkout -q "$1"; DIST=dist packaging/packages.sh; mv dist/*."$2" built`
+	if out, err := exec.Command("sh", "-ec", script, dir, r.Commit, format).CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("package of %s: %w\n%s", r.Version, err, out)
 	}
-	return os.ReadFile(filepath.Join(dir, "built.deb"))
+	return os.ReadFile(filepath.Join(dir, "built"))
 }
