@@ -96,7 +96,7 @@ func (p *probe) checkEarlyEvents(ctx context.Context) (out []dbstate.Problem, er
 	early := dbstate.Problem{
 		Code:   problem.WritableReplica,
 		Text:   "a scheduled event can write while this server starts, and a replica then needs a rebuild",
-		Remedy: "to start the scheduler later, without a restart", Verb: "init",
+		Remedy: "to start the scheduler later, without a restart", Verb: "init", Warns: true,
 	}
 	err = p.db.with(ctx, func(c session, _ facts) error {
 		if findSchedulerFile(p.o, "/etc").path == "" {

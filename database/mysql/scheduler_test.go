@@ -64,7 +64,8 @@ func TestEarlyEventsAreReportedWhereNoFileCanBeWritten(t *testing.T) {
 		t.Error("the events are not looked for")
 	}
 	found, err := p.checkEarlyEvents(n.ctx)
-	if err != nil || len(found) != 1 || found[0].Code != problem.WritableReplica || found[0].Verb != "" {
+	if err != nil || len(found) != 1 || found[0].Code != problem.WritableReplica || found[0].Verb != "" ||
+		!found[0].Warns {
 		t.Errorf("got %+v, %v", found, err)
 	}
 	n.do(persistScheduler)
