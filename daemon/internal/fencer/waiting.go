@@ -27,6 +27,7 @@ func (a AwaitedReader) Read(cl *snapshot.Cluster, wouldFence func(arbiter.Boot) 
 	for _, n := range cl.Nodes {
 		plan, p := f.devices.Plans[n.Name], cl.Pulses[n.Name]
 		switch {
+		case p.Node.Boot.IsZero(): // it has never registered, so nobody waits for it
 		case plan == nil, p.Node.Fenced, cl.Now < a.rereadAt[n.Name]:
 		case cl.Now < max(p.ExpiresAt(cl.TTL, cl.Margin)-plan.Lead(), p.At+cl.TTL/2):
 		case !shared.WantsPowerRead(cl.Now, n.Name, cl.TTL, cl.Margin):
