@@ -49,11 +49,22 @@ func TestOraclesLayout(t *testing.T) {
 		{"the standby gets an empty disk", (*site).emptyStandbysDisk},
 		{"events run on the new primary", func(s *site) {
 			s.switchOver()
-			primary, count := s.awaitPair().primary, s.engine.sql("select count(*) from ticks")
-			before := s.run(primary, count)
-			s.await("an event", func() error { return s.onAll([]string{primary}, "test $("+count+") -gt "+before) })
+			s.awaitEvent()
+		}},
+		{"events run after a restart of that server", func(s *site) {
+			rebuilt := s.awaitPair().primary
+			s.switchOver()
+			s.run(rebuilt, "systemctl restart mysqld")
+			s.switchOver()
+			s.awaitEvent()
 		}},
 	})
+}
+
+func (s *site) awaitEvent() {
+	primary, count := s.awaitPair().primary, s.engine.sql("select count(*) from ticks")
+	before := s.run(primary, count)
+	s.await("an event", func() error { return s.onAll([]string{primary}, "test $("+count+") -gt "+before) })
 }
 
 // expectLateScheduler wants each server to start without the scheduler, and to turn it on afterwards.
@@ -98,7 +109,8 @@ func (s *site) emptyStandbysDisk() {
 	}
 	s.confirm(standby, rebuild)
 	s.awaitPair()
-	s.expectLateScheduler()
+	// The operator's persisted choice went with the disk. A promotion takes over the previous primary's.
+	s.run(standby, "mysql -NB -e 'select @@event_scheduler' | grep -x OFF")
 }
 
 // TestDBProbeLogsInByPAM has MariaDB ask for a system user's password, in its own way and in MySQL's.
