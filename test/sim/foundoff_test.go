@@ -11,6 +11,7 @@ import (
 var foundOffStories = []story{
 	{"a holder that is off is not waited for", under(fenced, unattended, graced), isOffAtTheStart},
 	{"a holder is switched on just after it was read off", under(fenced, unattended, graced), isOnAfterTheReading},
+	{"a member has never registered", under(fenced, unattended, graced), neverRegisters},
 }
 
 func TestFoundOffStories(t *testing.T) { playAll(t, foundOffStories, *seeds/8) }
@@ -20,6 +21,8 @@ var foundOffMistakes = []mistake{
 		edits: []edit{{"arbiter/claim/foundoff.go", "return reported &&", "return !planted && reported &&"}}},
 	{name: "an early fence cuts the power", in: under(fenced, unattended, graced), play: isOnAfterTheReading,
 		edits: []edit{{"fence/run.go", "&& r.shot.ifOff", "&& r.shot.ifOff && !planted"}}},
+	{name: "a member without a boot is read", in: under(fenced, unattended, graced), play: neverRegisters,
+		edits: []edit{{"daemon/internal/fencer/waiting.go", "Boot.IsZero():", "Boot.IsZero() && !planted:"}}},
 }
 
 // keepsGrace is that a daemon that has just started cuts no power of a machine that it has not heard yet.
@@ -71,4 +74,15 @@ func isOnAfterTheReading(w *World) {
 	if up := w.upOn("g1"); len(up) != 1 {
 		w.fail("liveness", "g1 is up on %v after the grace", up)
 	}
+}
+
+// neverRegisters has a member whose machine stops before its first daemon has reached the ledger.
+func neverRegisters(w *World) {
+	w.calm = true
+	n := w.nodes[w.plan.Members-1]
+	for n.process == nil && w.act() {
+	}
+	n.halt("machine crashes")
+	w.runTo(w.now + w.plan.Grace)
+	n.boot()
 }

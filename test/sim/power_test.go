@@ -177,6 +177,9 @@ func (d *device) host() *Node {
 func (d *device) Status(ctx context.Context, s fence.Shot) (fence.PowerState, error) {
 	var off, lie bool
 	err := d.call(ctx, "status", 40*time.Millisecond, func() {
+		if s.Target != d.target.name {
+			d.p.n.w.fail("G3", "%v asks the device of %s about %q", d.p.boot, d.target.name, s.Target)
+		}
 		off, lie = d.target.bmc.off(d.host())
 		d.p.n.w.audit.read(d.p, s, lie)
 		d.p.n.w.audit.readPower(d.p, s, off)
