@@ -69,6 +69,7 @@ const (
 	quorumWithin = 20 * time.Second
 	followWithin = 10 * time.Second // for a server that may only have lost its connection
 	retryWithin  = 70 * time.Second // MariaDB's and MySQL's replicas connect again after a minute
+	syncWithin   = 10 * time.Second // for a new replica to become the standby
 	heldWithin   = 3 * time.Minute  // for the first claim, which may have to fence
 )
 
@@ -214,6 +215,9 @@ func (i Init) Do(ctx context.Context, plan Plan) error {
 	}
 	if err := i.Runner.Run(ctx, plan.steps); err != nil {
 		return err
+	}
+	if plan.Primary != "" && plan.Primary != plan.Node && len(plan.steps) > 0 {
+		i.awaitStandby(ctx)
 	}
 	fmt.Fprintf(i.Runner.Out, "%s: the database server on %s is set up\nnext: %s\n", plan.group, plan.Node, plan.Next)
 	return nil

@@ -14,6 +14,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/internal/dbkind"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // node stands in for a daemon and its server. Each duration says from when on something is so.
@@ -22,6 +23,7 @@ type node struct {
 	began                                               time.Time
 	up, version, held, closed, isolated, opened, quorum time.Duration
 	follows                                             time.Duration // zero: never
+	unpaired                                            time.Duration // until then the group has no standby
 	standby, restored, restartsInVain                   bool
 	untrusted, keep                                     bool
 	stopNoted                                           bool // the unit has the note of a stop
@@ -58,6 +60,9 @@ func (n *node) Status(context.Context) (api.Status, error) {
 	}
 	s := api.Status{Quorum: n.is(n.quorum) && (n.isolated == 0 || !n.is(n.isolated))}
 	s.Groups = []api.Group{{Name: "orders", Holder: n.primary, Held: n.primary != "" && n.is(n.held), Reason: "db2 can't be fenced", Database: d}}
+	if !n.is(n.unpaired) {
+		s.Groups[0].Verdict.Cause.Code = problem.NoStandby
+	}
 	if !n.is(n.version) {
 		s.Upgrade = &api.Upgrade{Version: 1, To: 3, WaitsFor: []string{"arb"}}
 	}
@@ -142,6 +147,25 @@ func (n *node) init(t *testing.T) (Plan, string, error) {
 		err = i.Do(t.Context(), plan)
 	}
 	return plan, out.String(), err
+}
+
+func TestInitWaitsBrieflyForTheStandby(t *testing.T) {
+	const copying = time.Minute
+	for unpaired, want := range map[time.Duration]time.Duration{3 * time.Second: 3 * time.Second, never: syncWithin} {
+		synctest.Test(t, func(t *testing.T) {
+			took := func(unpaired time.Duration) time.Duration {
+				n := node{primary: "db2", closed: time.Second, copying: copying, unpaired: unpaired}
+				if _, _, err := n.init(t); err != nil {
+					t.Fatal(err)
+				}
+				return time.Since(n.began)
+			}
+			usual := took(0)
+			if longer := took(usual+unpaired) - usual; longer < want || longer > want+askEvery {
+				t.Errorf("with a standby after %v, it takes %v longer, want %v", unpaired, longer, want)
+			}
+		})
+	}
 }
 
 func TestInit(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/host/sleep"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // record is the step that tells the ledger who has the data. From then on the server must start
@@ -62,6 +63,20 @@ func (i Init) held() database.Step {
 		return nil
 	}
 	return step
+}
+
+// awaitStandby keeps the operator's next status from saying that no failover is possible yet. A
+// replica that needs longer to catch up is set up all the same.
+func (i Init) awaitStandby(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, syncWithin)
+	defer cancel()
+	for {
+		_, g, err := i.status(ctx)
+		onItsWay := g.Verdict.Passing || g.Verdict.Cause.Code == problem.NoStandby
+		if err != nil || !onItsWay || !sleep.For(ctx, askEvery) {
+			return
+		}
+	}
 }
 
 // unheld says why nobody can write through a group's addresses.
