@@ -47,7 +47,9 @@ func TestUntarWritesEachByte(t *testing.T) {
 	_, err := rand.NewChaCha8([32]byte{}).Read(large)
 	must(t, err)
 	files := map[string][]byte{"empty": nil, "spaces/small": []byte("row"), "large": large}
-	entries := []archived{archivedEntry(tar.TypeDir, "./spaces/", ""), archivedEntry(tar.TypeSymlink, "spaces/1/", "/far")}
+	entries := []archived{
+		archivedEntry(tar.TypeDir, "./spaces/", ""), archivedEntry(tar.TypeSymlink, "spaces/1/", "/far"),
+	}
 	for name, content := range files {
 		entries = append(entries, archivedFile(name, content))
 	}
@@ -70,14 +72,15 @@ func TestUntarWritesEachByte(t *testing.T) {
 func TestUntarWritesNothingOutside(t *testing.T) {
 	outside := t.TempDir()
 	spaces := archivedEntry(tar.TypeDir, "spaces", "")
+	linkTo := func(target string) archived { return archivedEntry(tar.TypeSymlink, "spaces/1", target) }
 	for name, entries := range map[string][]archived{
 		"an absolute name": {archivedFile(outside+"/file", nil)},
 		"a parent":         {archivedFile("../file", nil)},
 		"a stray link":     {archivedEntry(tar.TypeSymlink, "link", outside)},
 		"a hard link":      {archivedFile("file", nil), archivedEntry(tar.TypeLink, "link", "file")},
 		"a device":         {archivedEntry(tar.TypeChar, "device", "")},
-		"through a link":   {spaces, archivedEntry(tar.TypeSymlink, "spaces/1", outside), archivedFile("spaces/1/file", nil)},
-		"onto a link":      {spaces, archivedEntry(tar.TypeSymlink, "spaces/1", outside+"/file"), archivedFile("spaces/1", nil)},
+		"through a link":   {spaces, linkTo(outside), archivedFile("spaces/1/file", nil)},
+		"onto a link":      {spaces, linkTo(outside + "/file"), archivedFile("spaces/1", nil)},
 	} {
 		e := newEmptyExchange(t)
 		err := e.Untar(t.Context(), bytes.NewReader(frameArchive(t, entries...)))

@@ -29,7 +29,8 @@ func (d *countingDevice) Status(context.Context, fence.Shot) (fence.PowerState, 
 // db2 is a silent suspect, and db3 is configured but has never started.
 func TestOnlyAnAwaitedNodeIsReadAndWithPauses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cl := snapshottest.New(arbiter.Group{Holder: snapshottest.Boot("db1"), Suspect: snapshottest.Boot("db2")}).Cluster
+		taken := arbiter.Group{Holder: snapshottest.Boot("db1"), Suspect: snapshottest.Boot("db2")}
+		cl := snapshottest.New(taken).Cluster
 		cl.Record.Groups["other"] = arbiter.Group{Holder: cl.Boot, Protection: arbiter.ProtectFence}
 		delete(cl.Record.Nodes, "db3")
 		cl.Known = false
@@ -38,7 +39,8 @@ func TestOnlyAnAwaitedNodeIsReadAndWithPauses(t *testing.T) {
 		tracker.Agreed(0, 0, claim.Connection{Grace: time.Minute})
 
 		db2, db3 := &countingDevice{}, &countingDevice{}
-		d := &Devices{Plans: map[string]*fence.Plan{}, Client: ledger.NewClient(t.Context(), nil, time.Second, nil, nil)}
+		client := ledger.NewClient(t.Context(), nil, time.Second, nil, nil)
+		d := &Devices{Plans: map[string]*fence.Plan{}, Client: client}
 		for node, device := range map[string]*countingDevice{"db2": db2, "db3": db3} {
 			d.Plans[node], _ = fence.NewPlan([]fence.Level{{device}}, fence.Budgets{})
 		}
@@ -53,7 +55,7 @@ func TestOnlyAnAwaitedNodeIsReadAndWithPauses(t *testing.T) {
 			}
 		}
 		if db2.reads.Load() != readings || db3.reads.Load() != 0 {
-			t.Errorf("db2 was read %d times and db3 %d times, want %d and 0", db2.reads.Load(), db3.reads.Load(), readings)
+			t.Errorf("%d readings of db2 and %d of db3, want %d and 0", db2.reads.Load(), db3.reads.Load(), readings)
 		}
 	})
 }
