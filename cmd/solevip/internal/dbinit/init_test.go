@@ -23,7 +23,7 @@ type node struct {
 	began                                               time.Time
 	up, version, held, closed, isolated, opened, quorum time.Duration
 	follows                                             time.Duration // zero: never
-	unpaired                                            time.Duration // until then the group has no standby
+	noStandby                                           time.Duration // until then the group has no standby
 	standby, restored, restartsInVain                   bool
 	untrusted, keep                                     bool
 	stopNoted                                           bool // the unit has the note of a stop
@@ -60,7 +60,7 @@ func (n *node) Status(context.Context) (api.Status, error) {
 	}
 	s := api.Status{Quorum: n.is(n.quorum) && (n.isolated == 0 || !n.is(n.isolated))}
 	s.Groups = []api.Group{{Name: "orders", Holder: n.primary, Held: n.primary != "" && n.is(n.held), Reason: "db2 can't be fenced", Database: d}}
-	if !n.is(n.unpaired) {
+	if !n.is(n.noStandby) {
 		s.Groups[0].Verdict.Cause.Code = problem.NoStandby
 	}
 	if !n.is(n.version) {
@@ -151,18 +151,18 @@ func (n *node) init(t *testing.T) (Plan, string, error) {
 
 func TestInitWaitsBrieflyForTheStandby(t *testing.T) {
 	const copying = time.Minute
-	for unpaired, want := range map[time.Duration]time.Duration{3 * time.Second: 3 * time.Second, never: syncWithin} {
+	for noStandby, want := range map[time.Duration]time.Duration{3 * time.Second: 3 * time.Second, never: syncWithin} {
 		synctest.Test(t, func(t *testing.T) {
-			took := func(unpaired time.Duration) time.Duration {
-				n := node{primary: "db2", closed: time.Second, copying: copying, unpaired: unpaired}
+			took := func(noStandby time.Duration) time.Duration {
+				n := node{primary: "db2", closed: time.Second, copying: copying, noStandby: noStandby}
 				if _, _, err := n.init(t); err != nil {
 					t.Fatal(err)
 				}
 				return time.Since(n.began)
 			}
 			usual := took(0)
-			if longer := took(usual+unpaired) - usual; longer < want || longer > want+askEvery {
-				t.Errorf("with a standby after %v, it takes %v longer, want %v", unpaired, longer, want)
+			if longer := took(usual+noStandby) - usual; longer < want || longer > want+askEvery {
+				t.Errorf("with a standby after %v, it takes %v longer, want %v", noStandby, longer, want)
 			}
 		})
 	}
